@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/internal/command"
+	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
@@ -67,8 +68,48 @@ func (s *server) onCommand(o protocol.Op, d *protocol.Decoder) error {
 	exit.Used.Read, exit.Used.Write = used.Read-s.beforeCommand.Read, used.Write-s.beforeCommand.Write
 	exit.Used.Ops = used.Ops - s.beforeCommand.Ops
 	s.c.PutExit(&exit)
-	return s.putCommandError(err)
+	if err := s.putCommandError(err); err != nil {
+		return err
+	}
+	s.c.PutBool(exit.TookAnother)
+	return nil
 }
+
+// maxVolumes limits those of one command.
+const maxVolumes = 256
+
+// onTerminal takes a part of the next command's terminal.
+func (s *server) onTerminal(o protocol.Op, d *protocol.Decoder) error {
+	switch {
+	case o == protocol.OpTerminal:
+		s.terminal = &wake.Terminal{Record: d.Text(), Line: d.Strings(), Warm: d.Bool()}
+	case s.terminal == nil || len(s.terminal.Volumes) > maxVolumes:
+		d.Fail("no terminal, or too many volumes")
+	case o == protocol.OpVolume:
+		s.terminal.Volumes = append(s.terminal.Volumes, wake.Volume{Path: d.Dir(), Folder: d.Dir(), Direct: d.Bool()})
+	default:
+		s.terminal.SavesOutput = true
+	}
+	return d.End()
+}
+
+// warnOfDiscard gives the function a problem if a call that succeeds has discarded its input. That
+// is the very job of a clean-up on a schedule, and a function with a server has probably sent it.
+func (s *server) warnOfDiscard() error {
+	setter, ok := s.host.(wake.ProblemSetter)
+	isMeant := len(s.spec.TCP) > 0 || slices.ContainsFunc(s.spec.Rules, func(r script.Rule) bool { return r.IsPass() })
+	if !ok || isMeant || s.notes.discardedInput == "" {
+		return nil
+	}
+
+	return setter.SetProblem(DiscardProblem, fmt.Sprintf("its command has removed %q, and left nothing of it in wakefs, "+
+		"or could not save it elsewhere. The trash has it as %q, and the log names any further ones. "+
+		"If that is meant, run `wakefs function dismiss %s`",
+		s.notes.discardedInput, "/.past/deleted"+s.notes.discardedInput, s.spec.Name))
+}
+
+// DiscardProblem names the problem of a function whose command has discarded its input.
+const DiscardProblem = "discards-input"
 
 func (s *server) startCommand(d *protocol.Decoder) error {
 	spec := &command.Spec{Args: d.Strings(), Env: d.Strings(), Paths: d.Strings(), From: d.Strings(), Dir: d.Text()}

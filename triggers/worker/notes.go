@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -28,6 +29,8 @@ type notes struct {
 	// misled is set once the function has looked for such a file, or a program has failed because
 	// of its sandbox. The function might go on, with a wrong result.
 	misled error
+	// discardedInput is the first file of which a command line has left nothing.
+	discardedInput string
 }
 
 // add takes the notes of a program that has ended.
@@ -42,6 +45,7 @@ func (n *notes) add(spec *command.Spec, p *command.Process) {
 			n.more++
 		}
 	}
+	n.discardedInput = cmp.Or(n.discardedInput, p.DiscardedInput())
 	if lost := p.Discarded(); lost.Count > 0 && spec.NamesTmp() {
 		n.expected = lost
 	}

@@ -290,5 +290,6 @@ func usePrograms(c *wake.Context) error {
 
 func useJob(c *wake.Context) error {
 	job := wake.Job{Command: []string{"sh", "-c", ":"}, In: "/in", Out: "/out", Done: "/done", Expect: []string{"*"}}
+	job.Volumes, job.Stdout = []wake.Volume{{Path: "/mnt/files", Folder: "/", Direct: true}}, "{out}/a"
 	return c.RunJob(wake.Event{Path: "/in/a"}, job)
 }

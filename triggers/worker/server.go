@@ -127,9 +127,8 @@ func (s *server) dispatch(o protocol.Op, d *protocol.Decoder) error {
 		return s.onStream(o, d)
 	case protocol.OpCommand, protocol.OpCommandNext, protocol.OpCommandInput, protocol.OpCommandKill:
 		return s.onCommand(o, d)
-	case protocol.OpTerminal:
-		s.terminal = &wake.Terminal{Record: d.Text(), Line: d.Strings(), Warm: d.Bool()}
-		return d.End()
+	case protocol.OpTerminal, protocol.OpVolume, protocol.OpSavesOutput:
+		return s.onTerminal(o, d)
 	case protocol.OpDial:
 		return s.onDial(d)
 	case protocol.OpConn:

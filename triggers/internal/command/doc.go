@@ -15,8 +15,9 @@
 //   - scope.go, implied.go: which files a program sees
 //   - view*.go: the FUSE file system, and the loop that serves it
 //   - terminal.go: the terminal of a command line, whose folders package overlay has
+//   - volumes.go: the paths at which a command line finds its folders
 //   - notes.go, discarded.go, removed.go: hidden and lost files; text.go: the words for them
-//   - readonly.go: the paths of the machine that a command line must not try to write
+//   - readonly.go, machinefs.go: the paths of the machine that a command line must not try to write
 //   - uninstalled.go: the programs that it has tried to start in vain
 //   - hanging.go: paths of the machine that do not answer
 //   - warmadvice.go: when a trial suggests a warm start

@@ -34,13 +34,15 @@ const (
 
 // A purpose is what a sandbox was built for. The version settles the paths that it declares.
 type purpose struct {
-	version    string
-	owner      uint32
-	policy     *Policy
-	user, home string
-	execView   bool
-	watched    string // Plan.Watched, separated by NUL
-	epoch      int    // of its Kept
+	version         string
+	owner           uint32
+	policy          *Policy
+	user, home      string
+	execView        bool
+	watched         string // Plan.Watched, separated by NUL
+	users, groups   string // see Plan
+	watchesPrograms bool
+	epoch           int // of its Kept
 }
 
 // Kept holds the sandboxes that wait for a program. The zero value is empty. It is safe for

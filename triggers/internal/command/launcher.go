@@ -148,7 +148,6 @@ func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*P
 	j := &sandboxinit.Job{File: file, Args: append([]string{file}, spec.Args[1:]...), Dir: cmp.Or(spec.Dir, "/tmp")}
 	wanted.user, wanted.home = "wakefs", "/tmp"
 	wanted.execView = script.IsProgramFile(spec.Args[0]) || slices.Contains(namedPaths(spec), wake.FilesDir)
-	wanted.watched = strings.Join(watchedPaths(spec), "\x00")
 	if host, ok := call.Host.(owned); ok {
 		wanted.owner = host.Owner()
 	}
@@ -158,9 +157,10 @@ func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*P
 	}
 	if t != nil {
 		t.realHome = l.Policy.Home
+		t.arrange(spec, l.Policy)
 		t.adjust(spec, j, &wanted)
 	}
-	j.Env = environment(spec.Env, wanted.home, call.Limits.Memory)
+	j.Env = environment(append(j.Env, spec.Env...), wanted.home, call.Limits.Memory)
 
 	p := &Process{job: j, limits: call.Limits, scratchLimit: spec.Scratch, done: make(chan struct{})}
 	p.endTurn = func() {}
@@ -203,7 +203,8 @@ func (l *Launcher) choose(spec *Spec, call Call, wanted purpose) *sandbox {
 	p := &sandboxinit.Plan{
 		User: wanted.user, Home: wanted.home, ExecView: wanted.execView, Binds: l.Policy.binds(len(spec.TCP) > 0),
 		TmpSize: call.Limits.Memory, Tasks: maxTasks(), Network: planNetwork(spec.Loopback, spec.TCP),
-		Watched: watchedPaths(spec),
+		Users: wanted.users, Groups: wanted.groups, WatchPrograms: wanted.watchesPrograms,
+		Watched: strings.FieldsFunc(wanted.watched, func(r rune) bool { return r == 0 }),
 	}
 	p.UID, p.UserNS = chooseUser()
 	p.PIDStart = sandboxinit.NextPIDStart()
@@ -212,7 +213,7 @@ func (l *Launcher) choose(spec *Spec, call Call, wanted purpose) *sandbox {
 
 // begin gives the sandbox its view and its job.
 func (p *Process) begin(l *Launcher, spec *Spec, call Call, t *typed) error {
-	scope, err := scopeOf(spec, p.plan.Binds, call)
+	scope, err := scopeOf(spec, t, p.plan.Binds, call)
 	if err != nil {
 		return err
 	}

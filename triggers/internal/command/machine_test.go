@@ -90,12 +90,7 @@ func TestHiddenPathOfTheMachineFailsTheCall(t *testing.T) {
 		{record, "mktemp -d /var/tmp/x.XXXX", "let it use /tmp"},
 		{record, "echo /srv/*", "--with /srv,"},
 		{"", "cat /srv/a", ""},
-		{"", "cat /opt/a /home/a; rm /in/a", ""},
-		{"", "cp /in/a /srv/backup/; rm /in/a", `it removes "/in/a"`},
 	} {
-		if tt.record == "" && !isMachineDir("/srv") {
-			continue
-		}
 		w := newWorld(t, map[string]string{"/in/a": "text"})
 		_, _, err := w.run(w.commandLine(tt.record, "set +e; "+tt.script+"; true", "/in"))
 		if (err == nil) != (tt.want == "") || (err != nil && !strings.Contains(err.Error(), tt.want)) {
@@ -104,12 +99,15 @@ func TestHiddenPathOfTheMachineFailsTheCall(t *testing.T) {
 	}
 }
 
-func TestUninstalledProgramFailsTheCall(t *testing.T) {
+func TestUninstalledProgramIsMissedAsOnAMachine(t *testing.T) {
 	t.Parallel()
 	for script, fails := range map[string]bool{
 		"cat /in/a | only-there":                    true,
 		"tar -I only-there -cf /tmp/a /in/a":        true,
 		"echo a | xargs only-there":                 true,
+		"exec 2>/dev/null; only-there":              true,
+		"PATH=/usr/bin; only-there":                 true,
+		"/usr/bin/only-there":                       true,
 		"command -v only-there || echo without":     false,
 		"nowhere; cat only-there":                   false,
 		"echo 'error: cat: not found in table' >&2": false,

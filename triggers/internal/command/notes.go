@@ -22,13 +22,15 @@ const (
 
 // misses are what a program has asked for in vain.
 type misses struct {
-	sought   []string // paths outside its scope that it looked for; they need not exist
-	listed   []string // directories of which it was shown only a part
-	refused  []string // paths outside its scope that it tried to write
-	readOnly []string // the function's own files that it tried to write
-	modules  []string // code that a sender may have chosen, and that it was not shown
-	links    []string // symbolic links that it was not allowed to make
-	atHome   []string // the labels of what it looked for in ~/.cache
+	sought    []string // paths outside its scope that it looked for; they need not exist
+	listed    []string // directories of which it was shown only a part
+	refused   []string // paths outside its scope that it tried to write
+	readOnly  []string // the function's own files that it tried to write
+	modules   []string // code that a sender may have chosen, and that it was not shown
+	links     []string // symbolic links that it was not allowed to make
+	atHome    []string // the labels of what it looked for in ~/.cache
+	access    []string // paths whose mode or owner is not the one that it has set
+	anyWrites []string // all that it could not write, also what programs do without
 }
 
 func record(list *[]string, p string) {
@@ -147,7 +149,7 @@ func (v *view) withheld(sought []string) (existing, unlisted []string) {
 // nodeAt returns the node that the kernel knows at a path, or nil.
 func (v *view) nodeAt(p string) *node {
 	n := v.root()
-	for name := range strings.SplitSeq(p[1:], "/") {
+	for name := range strings.SplitSeq(v.typed.realPath(p)[1:], "/") {
 		n = n.children[name]
 		if n == nil {
 			return nil

@@ -30,11 +30,13 @@ type Process struct {
 	cold         string // why a script cannot start warm in this sandbox
 	scratchLimit int64  // bytes
 	complaints   complaints
+	hasPrinted   bool // to its standard output
 
 	hasDirs chan struct{}       // closed when sandbox.dirs no longer changes
 	done    chan struct{}       // closed when no process or open file of the program is left
 	result  sandboxinit.Message // valid after done
 	notes   []string            // of the view; valid after done
+	loss    loss                // valid after done
 
 	mu    sync.Mutex // a leaf lock
 	usage Usage
@@ -92,6 +94,7 @@ func (p *Process) Wait() (wake.Exit, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	exit := wake.Exit{Code: p.result.Status.ExitStatus(), Hidden: p.view.hidden, Used: wake.Budget{CPU: p.usage.CPU}}
+	exit.TookAnother = p.view.tookAnother()
 	if p.result.Status.Signaled() {
 		exit.Signal = p.result.Status.Signal().String()
 	}
@@ -104,6 +107,8 @@ func (p *Process) Wait() (wake.Exit, error) {
 		return exit, errKilled(p.result.Killed)
 	case exit.Code == 0 && p.complaints.err != nil:
 		return exit, p.complaints.err
+	case exit.Code == 0 && p.leavesNothing() && p.loss.refused != "":
+		return exit, errLosesInput(p.loss)
 	case p.result.Error == "":
 		return exit, nil
 	case p.result.Sandbox:
@@ -119,6 +124,9 @@ func (p *Process) Notes() []string {
 	isTyped := p.view.typed != nil
 	if d := p.Discarded(); d.Count > 0 {
 		notes = append(notes, d.note(isTyped))
+	}
+	if input := p.DiscardedInput(); input != "" && p.result.Status == 0 {
+		notes = append(notes, fmt.Sprintf("removed %q, and left nothing of it in wakefs, or could not save it elsewhere", input))
 	}
 	if note := noteKilled(p.result.Killed); note != "" {
 		notes = append(notes, note)
@@ -220,6 +228,10 @@ func (p *Process) awaitResult() {
 		switch {
 		case m.Destination != "":
 			p.relay.serve(fds[0], m.Destination)
+		case m.Tree != "":
+			p.machine.trees = append(p.machine.trees, machineTree{m.Tree, fds[0]})
+		case m.Watched:
+			p.machine.serve(fds[0], p.plan, p.fail)
 		case m.Overlay && len(fds) == 0:
 			p.overlays = append(p.overlays, -1)
 		case m.Overlay:
@@ -241,10 +253,8 @@ func (p *Process) finishView() {
 	p.view.call.Lock.Lock()
 	p.view.finish()
 	d := p.view.differences()
-	if len(p.result.Refused) > 0 {
-		_ = p.view.abort(errWritesMachine(string(p.result.Refused)))
-	}
-	_ = p.view.abort(cmp.Or(p.view.checkWithheld(d), p.view.checkMachine(d)))
+	_ = p.view.abort(cmp.Or(p.view.checkRefused(p.machine.takeRefused()), p.view.checkWithheld(d), p.view.checkMachine(d)))
+	p.loss = p.view.findLoss(d)
 	p.notes = d.notes(p.view.typed != nil, p.result.Done && p.result.Status == 0 && !p.view.failed)
 	p.view.call.Lock.Unlock()
 

@@ -1,11 +1,15 @@
 package command
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/triggers/internal/overlay"
+	"github.com/wakefs/wakefs/triggers/terminal"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -23,6 +27,7 @@ func TestRefusedWriteIsNotLostAsOnAMachine(t *testing.T) {
 		{script: `mv /in/a $D/b`, refused: "/b"},
 		{script: `cd $D; echo >>old`, refused: "/old"},
 		{script: `ln -s $D/old /tmp/link; echo >/tmp/link`, refused: "/old"},
+		{script: `echo new 1<>$D/old`, refused: "/old"},
 		{script: `mkdir -p $D/sub/sub`, refused: "/sub"},
 		{script: `rm -r $D/../${D##*/}/old`, refused: "/old"},
 	} {
@@ -39,12 +44,38 @@ func TestRefusedWriteIsNotLostAsOnAMachine(t *testing.T) {
 	}
 }
 
+// The node reads these files for the program, and must not lend it its own rights or paths.
+func TestWatchedPathIsReadAsOnAMachine(t *testing.T) {
+	t.Parallel()
+	dir, outside := machineDir(t), machineDir(t)
+	replaceFile(t, outside+"/a", "outside")
+	for i := range 300 {
+		replaceFile(t, fmt.Sprint(dir, "/", strings.Repeat("n", 100), i), "")
+	}
+	if err := errors.Join(os.Symlink(outside+"/a", dir+"/link"), os.WriteFile(dir+"/closed", []byte("closed"), 0o060)); err != nil {
+		t.Fatal(err)
+	}
+	w := newWorld(t, nil, dir)
+	w.call.Version = "f@1"
+
+	for _, text := range []string{"first", "other", "the last"} {
+		replaceFile(t, dir+"/a", text)
+		spec := w.commandLine("", "cd $D; cat a link closed 2>/dev/null || true; ls | wc -l")
+		spec.Env, spec.NodePaths = []string{"D=" + dir}, []string{dir}
+		if got := w.ok(spec); got != text+"303\n" {
+			t.Errorf("it prints %q, and the machine has %q", got, text)
+		}
+	}
+}
+
 func TestInstallationsAreNotWatched(t *testing.T) {
 	spec := &Spec{
 		Terminal: &wake.Terminal{}, File: "/opt/tool/bin/tool", Env: []string{"PATH=/v/bin:/srv/lab/bin", "R_LIBS=/r", "TO_PATH=/srv/to"},
 		NodePaths: []string{"/opt/tool", "/v", "/r", "/job/node_modules", "/srv/lab", "/srv/lab/bin", "/srv/to"},
 	}
-	if got := watchedPaths(spec); !slices.Equal(got, []string{"/srv/lab", "/srv/to"}) {
+	record := &terminal.Record{Machine: []string{"/opt/lab", "/usr/share/lab", "/usr/share/lab/sub"}}
+	got := watchedPaths(spec, &typed{Terminal: &overlay.Terminal{Record: record}})
+	if !slices.Equal(got, []string{"/srv/lab", "/srv/to", "/usr/share/lab"}) {
 		t.Errorf("%q", got)
 	}
 }

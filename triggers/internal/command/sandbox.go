@@ -23,7 +23,8 @@ type sandbox struct {
 	cgroup  Cgroup
 	scratch *scratch    // nil if /tmp is in memory
 	conn    *connection // nil until it has mounted the view
-	dirs    []int       // its /proc and /dev/shm; nil until it has them
+	machine machineFS
+	dirs    []int // its /proc and /dev/shm; nil until it has them
 
 	// See kept.go.
 	purpose purpose
@@ -170,7 +171,11 @@ func (s *sandbox) tmps() (paths []string) {
 // end kills the init process, and waits until no process or mount is left.
 func (s *sandbox) end() (*os.ProcessState, error) {
 	_ = s.init.Kill() // fails only if it has exited
+	s.machine.end()
 	state, err := s.init.Wait()
+
+	sandboxinit.CloseAll(s.overlays) // one of them has the view as a layer
+	s.overlays = nil
 	if s.conn != nil {
 		<-s.conn.ended
 	}
@@ -180,7 +185,6 @@ func (s *sandbox) end() (*os.ProcessState, error) {
 // release frees what the node has opened for the sandbox.
 func (s *sandbox) release() {
 	sandboxinit.CloseAll(s.dirs)
-	sandboxinit.CloseAll(s.overlays)
 	if s.socket != nil {
 		s.socket.Close()
 	}

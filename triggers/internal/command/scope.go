@@ -62,7 +62,7 @@ func newScope(paths []string) *scope {
 
 // scopeOf returns the scope of a command. It fails if the command names a file that the sandbox
 // covers with one of its own directories: the program would get another file, or none.
-func scopeOf(spec *Spec, binds []sandboxinit.Bind, call Call) (*scope, error) {
+func scopeOf(spec *Spec, t *typed, binds []sandboxinit.Bind, call Call) (*scope, error) {
 	covering := slices.Clone(sandboxinit.OwnDirs)
 	for _, b := range binds {
 		covering = append(covering, b.Path)
@@ -71,6 +71,9 @@ func scopeOf(spec *Spec, binds []sandboxinit.Bind, call Call) (*scope, error) {
 	defer call.Lock.Unlock()
 	var paths []string
 	for _, p := range namedPaths(spec) {
+		if inside, ok := t.inWakefs(p); ok && !withinAny(p, spec.Paths) {
+			p = inside
+		}
 		i := slices.IndexFunc(covering, func(dir string) bool { return script.Within(p, dir) })
 		if i < 0 {
 			paths = append(paths, p)

@@ -169,6 +169,7 @@ func (p *Process) Next(timeout time.Duration) Event {
 		if e.Kind == Stderr || (e.Kind == Stdout && p.streams.stderr == nil) {
 			p.complaints.scan(p.view.typed, e.Data)
 		}
+		p.hasPrinted = p.hasPrinted || e.Kind == Stdout
 		return e
 	case <-timer.C:
 		return Event{Kind: Idle}

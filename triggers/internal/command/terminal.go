@@ -1,7 +1,9 @@
 package command
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,8 +16,11 @@ import (
 // typed is what a sandbox knows about the terminal in which its command line has worked.
 type typed struct {
 	*overlay.Terminal
-	realHome  string // see Policy.Home
-	wantsWarm bool
+	realHome    string // see Policy.Home
+	wantsWarm   bool
+	savesOutput bool
+	hasProgram  func(name string) bool // reports whether its PATH leads to one on this node
+	layout
 }
 
 // typedOf returns the terminal of a command, or nil if it has none.
@@ -33,7 +38,7 @@ func typedOf(spec *Spec, call Call) (*typed, error) {
 	if err != nil {
 		return nil, errRecord(spec.Terminal.Record, err)
 	}
-	return &typed{Terminal: t, wantsWarm: spec.Terminal.Warm}, nil
+	return &typed{Terminal: t, wantsWarm: spec.Terminal.Warm, savesOutput: spec.Terminal.SavesOutput}, nil
 }
 
 // adjust gives the program its folders.
@@ -46,11 +51,25 @@ func (t *typed) adjust(spec *Spec, j *sandboxinit.Job, p *purpose) {
 	if t.wantsWarm && !spec.Stdin {
 		j.Script = terminal.ScriptIndex(j.Args)
 	}
+	p.watched = strings.Join(watchedPaths(spec, t), "\x00")
+	for _, link := range t.tmpLinks {
+		j.HomeFiles = append(j.HomeFiles, terminal.Entry{Kind: terminal.Link, Path: link.path, Data: link.target})
+	}
 	if !t.IsRecorded() {
 		return
 	}
 
-	p.home = t.HomeDir
+	j.Dir = cmp.Or(t.sharedDir, j.Dir)
+	if t.sharedDir != "" || t.spelled(t.CurrentDir) == t.CurrentPath {
+		j.Env = []string{"PWD=" + t.CurrentPath}
+	}
+	p.home, p.watchesPrograms = t.spelled(t.HomeDir), t.Programs != ""
+	for _, a := range t.Users {
+		p.users += fmt.Sprintf("%s:x:%d:%[2]d::/:/bin/false\n", a.Name, a.ID)
+	}
+	for _, a := range t.Groups {
+		p.groups += fmt.Sprintf("%s:x:%d:\n", a.Name, a.ID)
+	}
 	for _, variable := range spec.Env {
 		if name, ok := strings.CutPrefix(variable, "USER="); ok && name != "" && !strings.ContainsAny(name, ":\n") {
 			p.user = name

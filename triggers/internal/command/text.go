@@ -48,6 +48,8 @@ func (d *differences) notes(isTyped, hasSucceeded bool) (notes []string) {
 		"with Cmd.State it can write there, but not remove what //wake:files declares")
 	if hasSucceeded {
 		add(d.kept, "wrote beside its script or into its home folder; that is kept for its next run, as %s")
+		add(d.access, "set a mode, owner or group that was not applied to %s: the function's owner may not set it, "+
+			"users who cannot read the sources could then read the file, or it is a bit such as setuid")
 		add(d.extended, "has begun %s anew by appending; if it needs what the terminal has under that name, copy that in front")
 	}
 	add(d.unnamedDirs, "created %s, which the next call will not see; if it needs that, "+toKeep)
@@ -81,7 +83,7 @@ func explain(err error, isTyped bool) error {
 		return permanentf("an earlier call has changed the code %q, which a sender could do too; "+
 			"remove %q, and keep data in a file with an ending such as .txt", r.Label, r.Path)
 	case overlay.Sent:
-		return permanentf("it reads %q, which an earlier call has made, perhaps from what a sender has chosen; remove %q, "+
+		return permanentf("it reads %q, which has not come along, and which a sender may have chosen; remove %q, "+
 			"or if only the command itself writes that, %s --without %s", r.Label, r.Path, repeatNew, flagValue(terminal.Top(r.Label)))
 	case overlay.Awaited:
 		return permanentf("it uses %q, which was too large to come along; copy that to %q", r.Label, r.Path)
@@ -109,7 +111,8 @@ func errWritesOutside(p string) error {
 const toWriteInWakefs = "let it write to a folder in wakefs instead, and " + repeatNew + " --write FOLDER"
 
 func errWritesMachine(p string) error {
-	return permanentf("it writes %q, but the paths of the machine are read-only; %s", p, toWriteInWakefs)
+	return permanentf("it writes %q, but the paths of the machine are read-only; %s. If it can do without that, use --without %s",
+		p, toWriteInWakefs, flagValue(p))
 }
 
 func errWritesVarTmp(p string) error {
@@ -122,15 +125,16 @@ func errLacksMachine(p string) error {
 		"%s --with %s, or with --without %[3]s to do without it. If it writes there, %s", p, repeatNew, flagValue(p), toWriteInWakefs)
 }
 
-func errMayBeLost(removed, dir string) error {
-	return permanentf("it removes %q, and has looked in %q of the machine, where it can save nothing; "+
-		"repeat `wakefs function new`, which finds out what it needs there", removed, dir)
+func errLosesInput(l loss) error {
+	return permanentf("it removes %q and leaves nothing of it in wakefs, after the sandbox has kept it from writing at or "+
+		"below %q, so the file stays; %s. If it does not save the file there, use --without %s",
+		l.path, l.refused, toWriteInWakefs, flagValue(l.refused))
 }
 
 // errUninstalled is not permanent, since another node may have the program.
 func errUninstalled(name string) error {
-	return fmt.Errorf("it could not start %s, which the terminal has, and went on without it; install that on this node, "+
-		"or add the line `if false; then %[1]s; fi` to the script, so that the function declares it", name)
+	return fmt.Errorf("it could not start %s, which the terminal has; install that on this node. If it lies outside /usr, "+
+		"add the line `if false; then %[1]s; fi` to the script, so that the function declares its folder", name)
 }
 
 // errUnlinked is not permanent either.
@@ -140,8 +144,8 @@ func errUnlinked(complaint []byte) error {
 }
 
 func noteUnwatched(why string) string {
-	return fmt.Sprintf("would not fail if a path of --with refused a write, because this node cannot notice that (%s); "+
-		"begin the script with `set -e`", why)
+	return fmt.Sprintf("would not fail if it went on without a program, because this node cannot notice that (%s); "+
+		"begin the script with `set -e -o pipefail`", why)
 }
 
 func errHidden(p string) error {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/wakefs/wakefs/triggers/internal/overlay"
 	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
+	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -50,6 +51,7 @@ type view struct {
 	concealed map[string]bool // implied paths that it must not see; true if it may replace one
 	sightings []sighting      // see warmsettings.go
 	usedMount bool            // it has followed the terminal's mount point
+	readInput bool            // it has read a node that has an inputPath
 	failed    bool            // every further change is refused
 }
 
@@ -69,7 +71,9 @@ type node struct {
 	target     string // of a symbolic link that belongs to the sandbox
 	special    uint32 // the type bits of such a socket or pipe, or 0
 
-	standsFor string // the path of the current folder, if it is that; see aboveDir
+	standsFor string // its path, if its names do not give that; see aboveDir and volumes.go
+	inputPath string // where it was, if it is the file of a command line or a part of it
+	isStub    bool   // see findUninstalled
 	inResults bool   // the program has reached it through overlay.ResultsDir
 
 	file        wake.HostFile // shared by all descriptors
@@ -81,6 +85,10 @@ type node struct {
 	head        string      // the digest of its beginning, if the program has read that
 	written     bool        // its content has changed
 	newAppender bool        // see takeTurnIfLocked
+	isMoved     bool        // or removed
+	derived     bool        // see findLoss
+	isAppended  bool        // the program has opened it with O_APPEND
+	chosen      wake.Change // its mode and owner, as a command line has set them
 	withheld    fs.FileMode // see noteMode
 	pending     wake.Change // applied at the last close, since a read-only file may still be written
 }
@@ -108,7 +116,10 @@ func newView(call Call, s *scope, spec *Spec, t *typed, owner uint32, binds []sa
 	v.layers = overlay.New(o)
 	v.guards = overlay.NewGuards(v.layers)
 
-	v.add(nil, "", v.emptyDir()).visible = s.all
+	v.add(nil, "", v.emptyDir()).visible = s.all && t.realPath("/") == "/"
+	if t != nil && t.Programs != "" {
+		v.addMountPoint(sandboxinit.Bind{Path: sandboxinit.MissingDir})
+	}
 	for _, dir := range sandboxinit.OwnDirs {
 		v.addMountPoint(sandboxinit.Bind{Path: dir})
 	}
@@ -129,6 +140,9 @@ func (v *view) addMountPoint(b sandboxinit.Bind) {
 		if n.children[name] == nil {
 			child := v.add(n, name, v.emptyDir())
 			child.missing, child.visible = true, n.visible || v.scope.sees(n.path(), name)
+			if v.typed != nil {
+				v.settlePlace(child, n.route(name))
+			}
 		}
 		n = n.children[name]
 	}
@@ -228,6 +242,18 @@ func (v *view) find(dir *node, name string) (*node, error) {
 	if n := dir.children[name]; n != nil {
 		return n, nil
 	}
+	if dir.path() == sandboxinit.MissingDir {
+		return v.findUninstalled(dir, name), nil
+	}
+	if err := v.enterFixed(dir); err != nil {
+		return nil, err
+	}
+	if n, err := v.findPlace(dir, name); n != nil || err != nil {
+		return n, err
+	}
+	if n, err := v.findOwn(dir, name); n != nil || err != nil {
+		return n, err
+	}
 	if v.guards.Of(dir.fileID()).IsMissing() {
 		return nil, v.checkRead(dir)
 	}
@@ -261,6 +287,9 @@ func (v *view) findInHost(dir *node, name string) (*node, error) {
 		}
 		return n, err
 	}
+	if n := v.linkToPlace(dir, name); n != nil {
+		return n, nil
+	}
 	if err := v.countOp(); err != nil {
 		return nil, err
 	}
@@ -275,9 +304,12 @@ func (v *view) findInHost(dir *node, name string) (*node, error) {
 			return nil, nil
 		}
 	}
+	_, isVolume := v.typed.inWakefs(p)
 	switch {
 	case missing && v.scope.leadsOn(p):
 		a = v.emptyDir()
+	case missing && v.typed != nil && (isVolume || leadsToAny(p, v.typed.volumes)):
+		return v.findAlias(dir, name)
 	case missing:
 		v.noteAbsent(dir, name)
 		return v.linkNodePath(dir, name), nil
@@ -291,6 +323,7 @@ func (v *view) findInHost(dir *node, name string) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
+	g = cmp.Or(g, v.guardOfShared(dir, name))
 	if g != nil && g.Hidden {
 		v.concealed[p] = true
 		record(&v.misses.modules, p)
@@ -308,6 +341,9 @@ func (v *view) findInHost(dir *node, name string) (*node, error) {
 		n.attr.Size += g.Skip
 	}
 	n.visible, n.missing = n.visible || visible, missing
+	if v.typed != nil && len(v.from) > 0 && script.Within(p, v.from[0]) && a.Mode.IsRegular() && !isKnown {
+		n.inputPath = p
+	}
 	n.implied, n.program = implied, n.program || program
 	return n, v.enter(n)
 }

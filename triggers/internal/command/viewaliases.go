@@ -14,8 +14,8 @@ import (
 // /home/ada/archive. Where the file system has nothing for the program at such a path, it is a
 // symbolic link into the current folder or the home folder. A mount of wakefs leads to the root.
 //
-// They name ../etc too, which must not be the sandbox's /etc. So the program has its current folder
-// in aboveDir, under the name that it had in the terminal.
+// They name ../etc too, which must not be the sandbox's /etc. So a current folder that is no place
+// (volumes.go) lies in aboveDir, under the name that it had in the terminal.
 
 const aboveDir = "/.above"
 
@@ -53,6 +53,10 @@ func (v *view) findAbove(dir *node, name string) (*node, error) {
 			return v.addLink(dir, name, path.Join(at, name)), nil
 		}
 	}
+	at := path.Join(path.Dir(t.CurrentPath), name)
+	if _, isVolume := t.inWakefs(at); isVolume || leadsToAny(at, t.volumes) {
+		return v.addLink(dir, name, at), nil
+	}
 	if slices.Contains(t.Above, name) {
 		return nil, v.abort(errAbove(name, t.CurrentPath))
 	}
@@ -84,7 +88,7 @@ func (t *typed) aliases() (list []alias) {
 	}
 	list = append(list, alias{t.CurrentPath, t.CurrentDir}, alias{t.HomePath, t.HomeDir})
 
-	leadsOn := slices.ContainsFunc(list, func(a alias) bool { return script.Within(a.path, varTmp) })
+	leadsOn := slices.ContainsFunc(slices.Concat(list, t.volumes), func(a alias) bool { return script.Within(a.path, varTmp) })
 	if t.IsRecorded() && !leadsOn && !t.lacksBelow(varTmp) {
 		list = append(list, alias{varTmp, "/tmp"})
 	}
@@ -94,11 +98,15 @@ func (t *typed) aliases() (list []alias) {
 // findAlias returns a node for a name outside the scope that is, or leads to, such a link, or nil.
 func (v *view) findAlias(dir *node, name string) (*node, error) {
 	t := v.typed
-	if t == nil || dir.path() == "" {
+	p := dir.below(name)
+	if t == nil || p != dir.route(name) {
 		return nil, nil
 	}
 
-	p := dir.below(name)
+	if inside, ok := t.inWakefs(p); ok && inside != p {
+		v.usedMount = true
+		return v.addLink(dir, name, inside), nil
+	}
 	folders := t.aliases()
 	for _, folder := range folders {
 		if p == folder.path {
@@ -123,14 +131,16 @@ func (v *view) findAlias(dir *node, name string) (*node, error) {
 		}
 	}
 
-	leadsToAlias := slices.ContainsFunc(folders, func(a alias) bool { return strings.HasPrefix(a.path, p+"/") })
+	isAbove := path.Dir(p) == path.Dir(t.CurrentPath) && dir != v.root() && t.realPath(t.CurrentDir) != t.CurrentDir
 	switch {
-	case leadsToAlias:
+	case leadsToAny(p, folders) || leadsToAny(p, t.volumes):
 		return v.addWay(dir, name), nil
 	case t.lacks(p):
 		return nil, v.abort(errLacksMachine(p))
 	case t.lacksBelow(p):
 		return v.addWay(dir, name), nil
+	case isAbove && slices.Contains(t.Above, name) && !withinAny(p, t.Without):
+		return nil, v.abort(errAbove(name, t.CurrentPath))
 	}
 	return nil, nil
 }

@@ -36,6 +36,9 @@ func isCache(p string) bool { return slices.ContainsFunc(strings.Split(p, "/"), 
 func (v *view) noteDenied(err error, paths ...string) error {
 	fence, isFenced := v.call.Host.(fenced)
 	for _, p := range paths {
+		if errors.Is(err, wake.ErrReadOnly) || errors.Is(err, fs.ErrPermission) {
+			v.noteRefused(p)
+		}
 		if errors.Is(err, wake.ErrReadOnly) && script.Within(p, wake.FilesDir) {
 			record(&v.misses.readOnly, p)
 		}
@@ -48,6 +51,7 @@ func (v *view) noteDenied(err error, paths ...string) error {
 
 // refuse records that the program may not write at a path outside its scope.
 func (v *view) refuse(p string) error {
+	v.noteRefused(p)
 	if path.Dir(p) == aboveDir && v.typed.shownCurrent() != "" {
 		return v.abort(errAbove(path.Base(p), v.typed.CurrentPath))
 	}
@@ -57,7 +61,7 @@ func (v *view) refuse(p string) error {
 	}
 
 	v.noteHidden(p)
-	if withinAny(p, systemDirs) {
+	if withinAny(p, systemDirs) || (v.typed != nil && withinAny(p, v.typed.Without)) {
 		return fs.ErrPermission
 	}
 	if v.isStrict() && !isCache(p) {

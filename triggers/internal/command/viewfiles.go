@@ -41,6 +41,7 @@ func (v *view) Create(_ <-chan struct{}, in *fuse.CreateIn, name string, out *fu
 	}
 	n := v.add(dir, name, a)
 	n.visible, n.created, n.written, n.opens = true, true, true, 1
+	n.isAppended = in.Flags&unix.O_APPEND != 0
 	v.attach(n, f, readWrite)
 	v.newFiles = append(v.newFiles, n)
 	v.guards.NoteNamed(n.fileID(), name, false)
@@ -71,6 +72,9 @@ func (v *view) useUmask(mode, umask uint32) (perm fs.FileMode, restore func()) {
 
 func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	n, flag := v.node(in.NodeId), wake.OpenRead
+	if n.isStub {
+		return v.status(v.abort(errUninstalled(n.names[0].name)))
+	}
 	if in.Flags&openToExecute != 0 && !v.mayExecute(n) {
 		return fuse.EACCES
 	}
@@ -79,6 +83,7 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 	}
 	if in.Flags&unix.O_ACCMODE != unix.O_RDONLY {
 		if err := n.mayChange(); err != nil {
+			v.noteRefused(n.path())
 			return v.status(err)
 		}
 		if err := v.copyUp(n); err != nil {
@@ -97,6 +102,8 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 		// SQLite first tries to open for writing what it only reads.
 		if in.Flags&unix.O_ACCMODE == unix.O_WRONLY || errors.Is(err, wake.ErrReadOnly) {
 			err = v.noteDenied(err, n.path())
+		} else if in.Flags&unix.O_ACCMODE == unix.O_RDWR && errors.Is(err, fs.ErrPermission) {
+			v.noteRefused(n.path())
 		}
 		if err != nil {
 			return v.status(err)
@@ -104,7 +111,7 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 	}
 	v.unpark(n)
 	n.opens++
-	n.again = n.written
+	n.again, n.isAppended = n.written, n.isAppended || in.Flags&unix.O_APPEND != 0
 	out.OpenFlags = fuse.FOPEN_KEEP_CACHE
 	// Otherwise the kernel would read a page to write part of it.
 	if n.flag&wake.OpenRead == 0 || v.guards.Of(n.fileID()) != nil && in.Flags&unix.O_ACCMODE == unix.O_WRONLY {
@@ -201,7 +208,7 @@ func (v *view) Read(_ <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadRe
 		return nil, v.status(err)
 	}
 
-	n.read = true
+	n.read, v.readInput = true, v.readInput || n.inputPath != ""
 	v.noteRead(n)
 	got, err := n.file.ReadAt(buf[:in.Size], int64(in.Offset))
 	if in.Offset == 0 {
@@ -238,6 +245,7 @@ func (v *view) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, 
 		return 0, v.status(v.checkRead(n))
 	}
 	v.guards.NoteWritten(n.fileID())
+	n.derived = v.readInput
 	if _, err := n.file.WriteAt(data, offset); err != nil {
 		v.lost(n, "write", err)
 		return 0, fuse.EIO
@@ -252,7 +260,7 @@ func (v *view) Flush(<-chan struct{}, *fuse.FlushIn) fuse.Status    { return fus
 func (v *view) Fsync(<-chan struct{}, *fuse.FsyncIn) fuse.Status    { return fuse.ENOSYS }
 func (v *view) FsyncDir(<-chan struct{}, *fuse.FsyncIn) fuse.Status { return fuse.ENOSYS }
 
-// SetAttr ignores owners and access times, and sets no setuid, setgid or sticky bit.
+// SetAttr ignores access times, and leaves owners and special bits to noteChosen.
 func (v *view) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
 	n := v.node(in.NodeId)
 	if n.special != 0 { // no other user can reach it
@@ -263,6 +271,9 @@ func (v *view) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut)
 	err := n.mayChange()
 	if err == nil && changesFile(n, in) {
 		err = v.copyUp(n)
+	}
+	if err == nil {
+		v.noteChosen(n, in)
 	}
 	if err == nil && n.attr.Mode&fs.ModeSymlink == 0 { // the Host would follow a link
 		err = v.noteDenied(v.change(n, in), n.path())
@@ -286,9 +297,6 @@ func (v *view) change(n *node, in *fuse.SetAttrIn) error {
 		if err := v.truncate(n, int64(size)); err != nil {
 			return err
 		}
-	}
-	if mode, ok := in.GetMode(); ok {
-		v.noteMode(n, fs.FileMode(mode))
 	}
 	if mode, ok := in.GetMode(); ok && fs.FileMode(mode).Perm() != n.attr.Mode.Perm() {
 		n.pending.Mode = new(fs.FileMode(mode).Perm())

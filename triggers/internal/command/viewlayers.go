@@ -52,6 +52,14 @@ func (v *view) enter(n *node) error {
 	return v.abort(v.layers.Enter(n.path()))
 }
 
+// enterFixed is enter for a node that was added before the view could use its Host.
+func (v *view) enterFixed(n *node) error {
+	if !v.ids.isFixed(n.id) || n.mountPoint || v.typed == nil || len(v.typed.places) == 0 {
+		return nil
+	}
+	return v.enter(n)
+}
+
 // addRecorded returns a new node for an entry of the record.
 func (v *view) addRecorded(dir *node, name string, e *terminal.Entry) (*node, error) {
 	n := v.add(dir, name, v.emptyDir())

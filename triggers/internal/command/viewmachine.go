@@ -32,14 +32,5 @@ func (v *view) checkMachine(d *differences) error {
 			return errLacksMachine(dir)
 		}
 	}
-
-	// The records of earlier releases have no paths of the machine. Their functions fail only if
-	// a file may be lost.
-	i := slices.IndexFunc(v.removed, func(r removal) bool { return r.isLost && v.nodeAt(r.path) == nil })
-	for _, dir := range d.onMachine {
-		if i >= 0 && v.typed.Names == "" && !slices.Contains(libraryDirs, dir) {
-			return errMayBeLost(v.removed[i].path, dir)
-		}
-	}
 	return nil
 }

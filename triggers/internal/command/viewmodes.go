@@ -4,6 +4,9 @@ import (
 	"errors"
 	"io/fs"
 
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -11,6 +14,9 @@ import (
 // A result gets the permissions of its sources. But if a command line closes one to the group or to
 // others, by its mode or its umask, it stays closed, as in the terminal. Functions of release 0.8.0
 // and earlier may rely on the sources alone, as when they move a file of mktemp into place.
+//
+// What it sets with chmod, chgrp or chown is applied last, as far as that gives nobody the right to
+// read who cannot read the sources.
 
 // closedXattr marks a result that its program has closed. One that is closed only for its sources
 // must open again with them.
@@ -28,6 +34,66 @@ func (v *view) noteMode(n *node, perm fs.FileMode) {
 			n.withheld |= class &^ perm
 		}
 	}
+}
+
+// noteChosen records a command line's chmod, chgrp or chown. It precedes the change of n.attr.
+func (v *view) noteChosen(n *node, in *fuse.SetAttrIn) {
+	if v.typed == nil {
+		return
+	}
+
+	if mode, ok := in.GetMode(); ok {
+		perm := fs.FileMode(mode).Perm()
+		v.noteMode(n, perm)
+		// mv gives its copy the mode that it has already, while it is open.
+		if v.typed.Names != "" || perm != n.attr.Mode.Perm() || n.opens == 0 {
+			n.chosen.Mode = &perm
+		}
+		if mode&unix.S_ISGID != 0 && n.attr.Mode.IsDir() && n.created {
+			n.chosen.Mode, mode = new(perm|fs.ModeSetgid), mode&^unix.S_ISGID
+		}
+		if mode&^unix.S_IFMT != uint32(perm) {
+			record(&v.misses.access, n.path())
+		}
+	}
+
+	// All files seem to be the program's, so cp -p and tar ask for that owner.
+	if uid, ok := in.GetUID(); ok && uid != v.owner.Uid {
+		n.chosen.UID = &uid
+	}
+	if gid, ok := in.GetGID(); ok && gid != v.owner.Gid {
+		n.chosen.GID = &gid
+	}
+}
+
+// accessSetter is an optional interface of a wake.Host.
+type accessSetter interface {
+	// SetAccess applies as much of a mode, owner and group as the function and the sources allow.
+	SetAccess(path string, from []string, change wake.Change) (isWhole bool, err error)
+}
+
+// applyChosen is called when the results have the permissions of their sources.
+func (v *view) applyChosen(n *node, isResult bool) error {
+	change, p, sources := n.chosen, n.path(), v.sourcesOf(n)
+	if !isResult { // it has got its mode at once
+		change.Mode, sources = nil, []string{p}
+	}
+	if change == (wake.Change{}) || p == "" || script.Within(p, wake.WorkDir) {
+		return nil
+	}
+
+	host, ok := v.call.Host.(accessSetter)
+	isOwn := v.layers.InState(p) || n.isLayered() || n.lowerEntry() != nil
+	if !ok || isOwn || n.missing || n.attr.Mode&fs.ModeSymlink != 0 {
+		record(&v.misses.access, p)
+		return nil
+	}
+
+	isWhole, err := host.SetAccess(p, sources, change)
+	if !isWhole {
+		record(&v.misses.access, p)
+	}
+	return err
 }
 
 // recallMode notes the mode of an earlier result that the program overwrites, if it was its choice.

@@ -42,7 +42,7 @@ func (v *view) mayName(dir *node, name string) (string, error) {
 	case p == "":
 		return "", fs.ErrNotExist
 	case script.Within(p, scriptDir):
-		return "", wake.ErrReadOnly
+		return "", v.noteDenied(wake.ErrReadOnly, p)
 	case v.layers.IsReserved(dir.path(), name):
 		return "", fs.ErrPermission
 	case !dir.visible && !v.scope.parents[dir.path()], v.isStrict() && !mayLook(v.call.Host, p):
@@ -75,6 +75,10 @@ func (v *view) mayName(dir *node, name string) (string, error) {
 func (v *view) makeDir(dir *node) error {
 	if !dir.missing || len(dir.names) == 0 {
 		return nil
+	}
+	if dir.standsFor != "" {
+		dir.missing = false
+		return v.context().MkdirAll(dir.standsFor)
 	}
 	if err := v.makeDir(dir.names[0].dir); err != nil {
 		return err
@@ -137,6 +141,7 @@ func (v *view) Mkdir(_ <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse
 func (v *view) Symlink(_ <-chan struct{}, h *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
 	if !v.node(h.NodeId).visible || path.IsAbs(target) || slices.Contains(strings.Split(target, "/"), "..") {
 		record(&v.misses.links, v.node(h.NodeId).below(name))
+		v.noteRefused(v.node(h.NodeId).below(name))
 		return fuse.EPERM
 	}
 	return v.newName(h.NodeId, name, out, func(p string) error { return v.call.Host.Symlink(target, p) })
@@ -196,6 +201,9 @@ func (v *view) mayRemove(dir *node, name string) (*node, error) {
 	n := dir.children[name]
 	if n == nil {
 		return nil, fs.ErrNotExist
+	}
+	if n.standsFor != "" {
+		return nil, wake.ErrReadOnly
 	}
 	if err := n.mayChange(); err != nil {
 		return nil, err
@@ -321,6 +329,9 @@ func (v *view) OpenDir(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fu
 	if n := v.node(in.NodeId); v.guards.Of(n.fileID()).IsMissing() {
 		return v.status(v.checkRead(n))
 	}
+	if err := v.enterFixed(v.node(in.NodeId)); err != nil {
+		return v.status(err)
+	}
 	v.noteSightedList(in.Pid, v.node(in.NodeId))
 	v.handles++
 	v.listings[v.handles], out.Fh = &listing{dir: v.node(in.NodeId)}, v.handles
@@ -363,10 +374,16 @@ func (v *view) rewind(l *listing) {
 	for _, name := range v.layers.LowerNames(dir.path()) {
 		_, _ = v.find(dir, name)
 	}
+	if own := v.ownFilesIn(dir); own != "" {
+		lower, _ := v.layers.ListLower(own)
+		for name := range lower {
+			_, _ = v.find(dir, name)
+		}
+	}
 	v.findLinks(dir)
 	l.page = []fuse.DirEntry{{Name: ".", Mode: unix.S_IFDIR}, {Name: "..", Mode: unix.S_IFDIR}}
 	for _, name := range slices.Sorted(maps.Keys(dir.children)) {
-		if n := dir.children[name]; l.done || n.missing || n.mountPoint || n.lowerEntry() != nil {
+		if n := dir.children[name]; l.done || n.missing || n.mountPoint || n.standsFor != "" || n.lowerEntry() != nil {
 			l.page, l.local[name] = append(l.page, fuse.DirEntry{Name: name, Mode: n.fileType()}), true
 		}
 	}

@@ -102,8 +102,7 @@ func (v *view) finish() {
 
 		v.lost(n, "change", v.applyPending(n))
 		v.lost(n, "mark", v.guards.Finish(n.fileID(), n.place(), &n.attr))
-		isResult := (n.written || n.created) && n.path() != "" && !v.layers.InState(n.path())
-		if len(v.from) > 0 && isResult {
+		if v.isResult(n) {
 			results = append(results, n)
 		}
 	}
@@ -117,6 +116,16 @@ func (v *view) finish() {
 	if isShared && v.renewSources() {
 		v.inheritAll(results)
 	}
+
+	for _, n := range slices.Backward(v.nodes[1:]) { // a directory may close itself to its owner
+		if n.chosen != (wake.Change{}) && !v.failed {
+			v.lost(n, "change", v.applyChosen(n, v.isResult(n)))
+		}
+	}
+}
+
+func (v *view) isResult(n *node) bool {
+	return len(v.from) > 0 && (n.written || n.created) && n.path() != "" && !v.layers.InState(n.path())
 }
 
 // renewSources holds the sources that still have their names, and reports whether the permissions

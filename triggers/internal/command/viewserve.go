@@ -38,16 +38,18 @@ type connection struct {
 // connect serves a mount until the last process of its sandbox has gone, and then closes fd.
 func connect(fd int, v *view) *connection {
 	c := &connection{RawFileSystem: v, device: os.NewFile(uintptr(fd), "fuse"), view: v, ended: make(chan struct{})}
-	protocol := fuse.NewProtocolServer(c, &fuse.MountOptions{
-		MaxWrite: sandboxinit.MaxTransfer, MaxBackground: 16, ExtraCapabilities: fuse.CAP_WRITEBACK_CACHE | fuse.CAP_DONT_MASK,
+	go c.serve(fd, newProtocol(c, fuse.CAP_WRITEBACK_CACHE|fuse.CAP_DONT_MASK, func(cause any) fuse.Status {
+		return c.view.status(fmt.Errorf("internal error in the program's file system: %v", cause))
+	}))
+	return c
+}
+
+func newProtocol(files fuse.RawFileSystem, capabilities uint64, onPanic func(cause any) fuse.Status) *fuse.ProtocolServer {
+	return fuse.NewProtocolServer(files, &fuse.MountOptions{
+		MaxWrite: sandboxinit.MaxTransfer, MaxBackground: 16, ExtraCapabilities: capabilities, PanicHandler: onPanic,
 		DisableReadDirPlus: true, EnableSymlinkCaching: true, ExplicitDataCacheControl: true,
 		Logger: log.New(io.Discard, "", 0), // it reports each kind of request that it does not know
-		PanicHandler: func(cause any) fuse.Status {
-			return c.view.status(fmt.Errorf("internal error in the program's file system: %v", cause))
-		},
 	})
-	go c.serve(fd, protocol)
-	return c
 }
 
 // The offsets in the header of a request, and the requests that have no reply.
@@ -55,6 +57,11 @@ const (
 	offsetOpcode, offsetNode             = 4, 16
 	opForget, opInterrupt, opBatchForget = 2, 36, 42
 )
+
+func (b *fuseBuffers) needsReply() bool {
+	op := binary.NativeEndian.Uint32(b.in[offsetOpcode:])
+	return op != opForget && op != opInterrupt && op != opBatchForget
+}
 
 // serve answers the kernel's requests in turn.
 func (c *connection) serve(fd int, protocol *fuse.ProtocolServer) {
@@ -73,8 +80,7 @@ func (c *connection) serve(fd int, protocol *fuse.ProtocolServer) {
 			return
 		}
 
-		op := binary.NativeEndian.Uint32(b.in[offsetOpcode:])
-		if op == opForget || op == opInterrupt || op == opBatchForget {
+		if !b.needsReply() {
 			continue
 		}
 		if size := c.answer(protocol, b, n); size > 0 {
@@ -101,6 +107,10 @@ func (c *connection) answer(protocol *fuse.ProtocolServer, b *fuseBuffers, n int
 
 	c.view.call.Lock.Lock()
 	defer c.view.call.Lock.Unlock()
+	return b.handle(protocol, n)
+}
+
+func (b *fuseBuffers) handle(protocol *fuse.ProtocolServer, n int) int {
 	size, status := protocol.HandleRequest([][]byte{b.in[:n]}, [][]byte{b.out[:]})
 	if !status.Ok() {
 		return errorReply(b, status)

@@ -189,14 +189,14 @@ const importer = "import os\nPID = os.getpid()\n"
 
 func TestWarmParentImportsOnlyItsList(t *testing.T) {
 	t.Parallel()
-	const script = "import unknown, numpy, os\nfrom lib import settings\n" +
-		"print([m.PID == os.getpid() for m in (unknown, numpy, settings)], unknown.ARGS)\n"
+	const script = "import getopt, numpy, unknown, yaml, os\nfrom lib import settings\n" +
+		"print([m.PID == os.getpid() for m in (unknown, numpy, yaml, settings)], unknown.ARGS)\n"
 	w, _, spec := installedWorld(t,
 		map[string]string{"/.function/a.py": script, "/.function/lib/settings.py": importer},
-		map[string]string{"numpy.py": importer, "unknown.py": importer + "import sys\nARGS = sys.argv[1:]\n"})
+		map[string]string{"numpy.py": importer, "yaml.py": importer, "unknown.py": importer + "import sys\nARGS = sys.argv[1:]\n"})
 
 	for range 2 {
-		if got, want := w.ok(spec), "[True, False, True] ['argument']\n"; got != want {
+		if got, want := w.ok(spec), "[True, False, True, True] ['argument']\n"; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

@@ -62,6 +62,8 @@ func appearance(n *node) string {
 	switch {
 	case n == nil:
 		return "missing"
+	case n.mountPoint:
+		return n.target
 	case n.attr.Mode.IsDir():
 		return "directory"
 	case n.lowerEntry() != nil: // a sandbox serves one version

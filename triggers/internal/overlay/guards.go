@@ -105,7 +105,7 @@ func (gs *Guards) For(at Place, a *wake.Attr) (*Guard, error) {
 	if gs.cameAlong(at.Dir, at.Name) {
 		g.Cause = ChangedCode
 	} else {
-		g.Hidden = !a.Mode.IsDir() && isModule(at.Name) && !gs.l.globs().Names(at.Name)
+		g.Hidden = !a.Mode.IsDir() && IsModule(at.Name) && !gs.l.globs().Names(at.Name)
 	}
 	return g, nil
 }

@@ -21,8 +21,8 @@ import (
 // it costs no request. Among the results every file counts as marked.
 const Mark = fs.ModeSticky
 
-// isModule reports whether an interpreter may come across a name while it searches for a library.
-func isModule(name string) bool {
+// IsModule reports whether an interpreter may come across a name while it searches for a library.
+func IsModule(name string) bool {
 	isScript := slices.Contains([]string{".sh", ".bash", ".awk", ".pl", ".r"}, strings.ToLower(path.Ext(name)))
 	return terminal.IsCode(name) && !isScript && name[0] != '.'
 }

@@ -20,20 +20,24 @@ const MaxDescriptors = 1024
 const SpareThreads = 16
 
 // withoutSpareThreads calls start, whose new process inherits a limit that lacks SpareThreads.
-func withoutSpareThreads(start func() error) error {
+func withoutSpareThreads(start func() (pid int, err error)) (int, error) {
 	var own syscall.Rlimit
 	if err := syscall.Getrlimit(unix.RLIMIT_NPROC, &own); err != nil {
-		return err
+		return 0, err
 	}
 
-	lower := syscall.Rlimit{Cur: own.Cur - min(SpareThreads, own.Cur/2), Max: own.Max}
-	if err := syscall.Setrlimit(unix.RLIMIT_NPROC, &lower); err != nil {
-		return err
+	lower := own.Cur - min(SpareThreads, own.Cur/2)
+	if err := syscall.Setrlimit(unix.RLIMIT_NPROC, &syscall.Rlimit{Cur: lower, Max: own.Max}); err != nil {
+		return 0, err
 	}
 
 	// A program that has started must be waited for, and scrub notices a limit that has stayed low.
 	defer syscall.Setrlimit(unix.RLIMIT_NPROC, &own)
-	return start()
+	pid, err := start()
+	if err == nil { // or it could raise its limit again; this fails only if it has ended
+		_ = unix.Prlimit(pid, unix.RLIMIT_NPROC, &unix.Rlimit{Cur: lower, Max: lower}, nil)
+	}
+	return pid, err
 }
 
 // dropPrivileges confines the calling thread, which then starts the program. It reports whether
@@ -52,6 +56,10 @@ func dropPrivileges(p *Plan) (hasLandlock bool, err error) {
 			limit = min(limit, old.Max)
 			return syscall.Setrlimit(resource, &syscall.Rlimit{Cur: limit, Max: limit})
 		})
+	}
+	// With pages of 16 KiB a huge page has 32 MiB, all of which would count toward the budget.
+	if unix.Getpagesize() > 4<<10 {
+		_ = unix.Prctl(unix.PR_SET_THP_DISABLE, 1, 0, 0, 0) // Linux has it since 3.15
 	}
 	_ = unix.Setpriority(unix.PRIO_PROCESS, 0, niceness) // fails if the node is nicer already
 	if !p.UserNS {

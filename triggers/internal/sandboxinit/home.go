@@ -9,7 +9,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/terminal"
 )
 
-// furnish puts files into a temporary home folder. The init process calls it as the program's user.
+// furnish puts files into /tmp, which may be the home folder. It runs as the program's user.
 func furnish(files []terminal.Entry) error {
 	for _, e := range files {
 		err := os.MkdirAll(path.Dir(e.Path), 0o700)

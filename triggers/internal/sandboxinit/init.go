@@ -46,13 +46,9 @@ func init() {
 // runner is the state of an init process.
 type runner struct {
 	plan     Plan
-	landlock bool
-	lowPIDs  string   // see Message
+	traits   Message  // its Landlock, LowPIDs and Unwatched hold for every job
 	pristine *residue // nil if it cannot be read
 	warm     warmStart
-
-	writes    writeWatch
-	unwatched string // see Message
 }
 
 func (r *runner) build() (err error) {
@@ -66,21 +62,14 @@ func (r *runner) build() (err error) {
 	if err := decodeFile(fdPlan, &r.plan); err != nil {
 		return fmt.Errorf("read the plan: %w", err)
 	}
-	if r.lowPIDs, err = buildRoot(&r.plan); err != nil {
+	if err := buildRoot(&r.plan, &r.traits); err != nil {
 		return err
 	}
 	if err := r.plan.Network.build(); err != nil {
 		return err
 	}
-	if r.landlock, err = dropPrivileges(&r.plan); err != nil {
+	if r.traits.Landlock, err = dropPrivileges(&r.plan); err != nil {
 		return err
-	}
-
-	r.writes.paths = r.plan.Watched
-	if len(r.plan.Watched) > 0 {
-		if err := r.writes.start(); err != nil { // a container may have the only listener
-			r.unwatched = err.Error()
-		}
 	}
 	r.pristine = readResidue()
 	return nil
@@ -103,9 +92,9 @@ func (r *runner) serve() bool {
 		return r.scrub() && Message{Clean: true, CPU: r.cpu()}.send() == nil
 	}
 
-	result := Message{Done: true, Landlock: r.landlock, LowPIDs: r.lowPIDs, Unwatched: r.unwatched}
+	result := r.traits
 	result.fail(r.run(fds[0], fds[1:], &result))
-	result.CPU, result.Refused = r.cpu(), []byte(r.writes.take())
+	result.Done, result.CPU = true, r.cpu()
 	return result.send() == nil
 }
 
@@ -137,7 +126,7 @@ func (r *runner) start(file int, j *Job, streams []int, result *Message) (child,
 	}
 
 	earlier := r.warm.parent
-	if err := r.warm.prepare(j, r.plan.Binds); err != nil {
+	if err := r.warm.prepare(j, &r.plan); err != nil {
 		return nil, err
 	}
 	result.Cold = r.warm.cold
@@ -162,10 +151,7 @@ func (j *Job) start(streams []int) (pid int, err error) {
 
 	// With a process group of its own, the program can signal that without ending this process.
 	attr := &syscall.ProcAttr{Env: j.Env, Files: files, Sys: &syscall.SysProcAttr{Setpgid: true}}
-	err = withoutSpareThreads(func() (err error) {
-		pid, err = syscall.ForkExec(j.File, j.Args, attr)
-		return err
-	})
+	pid, err = withoutSpareThreads(func() (int, error) { return syscall.ForkExec(j.File, j.Args, attr) })
 	if err != nil {
 		return 0, fmt.Errorf("start %s: %w", j.File, err)
 	}

@@ -38,7 +38,7 @@ const (
 const emptyLayer = "/dev/.layer"
 
 // closeMachine runs when all is mounted, and /dev is still writable.
-func (b *rootBuilder) closeMachine(binds []Bind) {
+func (b *rootBuilder) closeMachine(p *Plan) {
 	b.do("create the masks", func() error {
 		return errors.Join(unix.Mknod(closedFile, unix.S_IFREG, 0), os.Mkdir(closedDir, 0))
 	})
@@ -46,8 +46,8 @@ func (b *rootBuilder) closeMachine(binds []Bind) {
 	b.replaceSettings()
 	b.do("create "+emptyLayer, func() error { return makeMountPoint(Bind{Path: emptyLayer}) })
 	b.mount(emptyLayer, "tmpfs", unix.MS_NOEXEC|unix.MS_RDONLY, "size=4k,mode=555")
-	for _, m := range binds {
-		if m.Extra && !m.File {
+	for _, m := range p.Binds {
+		if m.Extra && !m.File && !slices.Contains(p.Watched, m.Path) { // FUSE has inodes of its own too
 			b.do("close the sockets in "+m.Path, func() error { return closeSockets(newRoot + m.Path) })
 		}
 	}
@@ -99,17 +99,8 @@ func (b *rootBuilder) replaceSettings() {
 // hide the mounts below, though, and not every kernel and file system allows one. Then those that
 // exist now are masked.
 func closeSockets(dir string) error {
-	mounts, err := os.ReadFile("/proc/self/mountinfo")
-	if err != nil {
-		return err
-	}
-	// The list escapes these characters, and the options of the mount give them a meaning.
-	plain := !strings.ContainsAny(dir, " \t\n\\:,")
-	if plain && !hasMountBelow(string(mounts), dir) {
-		const flags = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV
-		if unix.Mount("overlay", dir, "overlay", flags, "lowerdir="+dir+":"+newRoot+emptyLayer) == nil {
-			return passOverlay(dir)
-		}
+	if mountOverlay(dir, newRoot+emptyLayer) == nil {
+		return nil
 	}
 	return filepath.WalkDir(dir, func(at string, e fs.DirEntry, err error) error {
 		switch {
@@ -124,9 +115,22 @@ func closeSockets(dir string) error {
 	})
 }
 
-// passOverlay lets the node remount an overlay between jobs, which this process cannot do without
-// its capabilities.
-func passOverlay(dir string) error {
+// mountOverlay covers a directory with an overlay of itself and a lower layer. It lets the node
+// remount that between jobs, which this process cannot do without its capabilities.
+func mountOverlay(dir, lower string) error {
+	mounts, err := os.ReadFile("/proc/self/mountinfo")
+	if err != nil {
+		return err
+	}
+	// The list escapes these characters, and the options of the mount give them a meaning.
+	if strings.ContainsAny(dir, " \t\n\\:,") || hasMountBelow(string(mounts), dir) {
+		return errors.New("it has a mount below it, or an unusual name")
+	}
+	const flags = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV
+	if err := unix.Mount("overlay", dir, "overlay", flags, "lowerdir="+dir+":"+lower); err != nil {
+		return err
+	}
+
 	fd, err := unix.Fspick(unix.AT_FDCWD, dir, unix.FSPICK_CLOEXEC)
 	if err != nil { // the sandbox then serves only one job
 		return Message{Overlay: true}.send()

@@ -33,7 +33,10 @@ type Plan struct {
 	ExecView   bool   // files of the view can be executed, as far as it allows
 	Network    Network
 	PIDStart   PIDStart
-	Watched    []string // the paths of those Binds whose refused writes are reported
+
+	Users, Groups string   // further lines for /etc/passwd and /etc/group
+	Watched       []string // the paths in Binds that the node serves; see watched.go
+	WatchPrograms bool     // the view has MissingDir
 }
 
 // A Job is one program for an init process. The node sends it as four descriptors: a file with the
@@ -54,6 +57,10 @@ type Message struct {
 	Destination string `json:",omitempty"`
 	// If this is set, it carries the descriptor that remounts an overlay, if there is one.
 	Overlay bool `json:",omitempty"`
+	// If this is set, it carries what the machine has at that path of Plan.Watched.
+	Tree string `json:",omitempty"`
+	// If this is set, it carries the FUSE connection for all those trees.
+	Watched bool `json:",omitempty"`
 
 	Done     bool               `json:",omitempty"`
 	Landlock bool               `json:",omitempty"` // it was in force
@@ -67,8 +74,7 @@ type Message struct {
 	Killed    Leftovers `json:",omitzero"`
 	Cold      string    `json:",omitempty"` // why a script did not start warm
 	NewParent int       `json:",omitempty"` // the ID of the warm parent, if this job has started it
-	Refused   []byte    `json:",omitempty"` // the first path in Plan.Watched that it tried to change
-	Unwatched string    `json:",omitempty"` // why Plan.Watched is not in force
+	Unwatched string    `json:",omitempty"` // why Plan.WatchPrograms is not in force
 
 	Clean bool          `json:",omitempty"` // the response to a scrub: nothing of the last job is left
 	CPU   time.Duration `json:",omitempty"` // of the sandbox so far, with Done and Clean

@@ -55,9 +55,9 @@ type rootBuilder struct {
 	trees map[string]int // detached copies of the machine's mounts, by path
 }
 
-// buildRoot replaces the root directory of the init process with that of the sandbox. For lowPIDs,
-// see Message.
-func buildRoot(p *Plan) (lowPIDs string, err error) {
+// buildRoot replaces the root directory of the init process with that of the sandbox. It notes in
+// lacks what the machine does not allow.
+func buildRoot(p *Plan, lacks *Message) error {
 	b := rootBuilder{trees: map[string]int{}}
 	unix.Umask(0o022)
 	b.do("make the mounts private", func() error { return unix.Mount("", "/", "", unix.MS_PRIVATE|unix.MS_REC, "") })
@@ -79,7 +79,7 @@ func buildRoot(p *Plan) (lowPIDs string, err error) {
 	b.mount("/proc", "proc", unix.MS_NOEXEC, "")
 	b.do("choose the process IDs", func() error {
 		if err := p.PIDStart.apply(newRoot + "/proc"); err != nil { // not every kernel has the file
-			lowPIDs = err.Error()
+			lacks.LowPIDs = err.Error()
 		}
 		return nil
 	})
@@ -99,8 +99,8 @@ func buildRoot(p *Plan) (lowPIDs string, err error) {
 		b.attach(Bind{Path: "/dev/" + name, Link: target})
 	}
 	files := map[string]string{
-		"/etc/passwd": fmt.Sprintf("%s:x:%d:%[2]d::%s:/bin/false\n", p.User, p.UID, p.Home),
-		"/etc/group":  fmt.Sprintf("%s:x:%d:\n", p.User, p.UID),
+		"/etc/passwd": fmt.Sprintf("%s:x:%d:%[2]d::%s:/bin/false\n", p.User, p.UID, p.Home) + p.Users,
+		"/etc/group":  fmt.Sprintf("%s:x:%d:\n", p.User, p.UID) + p.Groups,
 		"/etc/hosts":  "127.0.0.1 localhost wakefs\n" + p.Network.Hosts,
 	}
 	if p.Network.Loopback {
@@ -111,13 +111,18 @@ func buildRoot(p *Plan) (lowPIDs string, err error) {
 			b.do("write "+name, func() error { return os.WriteFile(newRoot+name, []byte(text), 0o644) })
 		}
 	}
-	b.closeMachine(p.Binds)
+	b.closeMachine(p)
+	if b.err == nil && p.WatchPrograms {
+		if err := watchPrograms(); err != nil {
+			lacks.Unwatched = err.Error()
+		}
+	}
 	b.mount("/dev", "", remountReadOnly, "")
 	b.mount("/etc", "", remountReadOnly, "")
 	b.do("set the host name", func() error { return unix.Sethostname([]byte("wakefs")) })
 	// The OOM killer should prefer programs to the node, because a function can be retried.
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
-	b.do("change the root directory", changeRoot)
+	b.do("change the root directory", func() error { return changeRootWatching(p.Watched) })
 	b.do("pass /proc and /dev/shm to the node", func() error {
 		proc, err := unix.Open("/proc", unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 		if err != nil {
@@ -131,7 +136,7 @@ func buildRoot(p *Plan) (lowPIDs string, err error) {
 		defer unix.Close(tmp)
 		return Message{}.send(proc, tmp)
 	})
-	return lowPIDs, b.err
+	return b.err
 }
 
 // mountTmp mounts /tmp and /dev/shm. They are the same memory, unless there is scratch space.
@@ -223,29 +228,39 @@ func (b *rootBuilder) mount(at, kind string, flags uintptr, options string) {
 	})
 }
 
-// mountView mounts FUSE at newRoot and passes the connection to the node. The node cannot open the
-// device itself: that must happen in the user namespace that mounts it.
-func mountView(executable bool) error {
+// openFUSE opens the device. The node cannot: that must happen in the user namespace that mounts.
+func openFUSE() (int, error) {
 	fd, err := unix.Open("/dev/fuse", unix.O_RDWR|unix.O_CLOEXEC, 0)
+	return fd, os.NewSyscallError("open /dev/fuse", err)
+}
+
+// mountView mounts the view at newRoot.
+func mountView(executable bool) error {
+	fd, err := openFUSE()
 	if err != nil {
-		return fmt.Errorf("open /dev/fuse: %w", err)
-	}
-	defer unix.Close(fd)
-	flags := uintptr(unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOATIME)
-	if !executable {
-		flags |= unix.MS_NOEXEC
-	}
-	options := fmt.Sprintf("fd=%d,rootmode=40000,user_id=%d,group_id=%d,allow_other,max_read=%d",
-		fd, os.Geteuid(), os.Getegid(), MaxTransfer)
-	if err := unix.Mount("wakefs-call", newRoot, "fuse.wakefs-call", flags, options); err != nil {
 		return err
 	}
-	if err := (Message{}).send(fd); err != nil {
+	defer unix.Close(fd)
+	if executable {
+		return mountFUSE(fd, newRoot, 0, Message{})
+	}
+	return mountFUSE(fd, newRoot, unix.MS_NOEXEC, Message{})
+}
+
+// mountFUSE mounts a connection, and passes it to the node with a message.
+func mountFUSE(fd int, at string, flags uintptr, m Message) error {
+	flags |= unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOATIME
+	options := fmt.Sprintf("fd=%d,rootmode=40000,user_id=%d,group_id=%d,allow_other,max_read=%d",
+		fd, os.Geteuid(), os.Getegid(), MaxTransfer)
+	if err := unix.Mount("wakefs-call", at, "fuse.wakefs-call", flags, options); err != nil {
+		return err
+	}
+	if err := m.send(fd); err != nil {
 		return err
 	}
 	// Until the kernel has asked, the root belongs to a user that a user namespace does not have,
 	// and nothing can be created in it.
-	return unix.Stat(newRoot, new(unix.Stat_t))
+	return unix.Stat(at, new(unix.Stat_t))
 }
 
 // changeRoot makes newRoot the root, and detaches all other mounts. There is no fallback to chroot

@@ -56,7 +56,7 @@ type parent struct {
 }
 
 // prepare starts the parent for a job, unless it has one or needs none.
-func (w *warmStart) prepare(j *Job, binds []Bind) error {
+func (w *warmStart) prepare(j *Job, p *Plan) error {
 	var key []string
 	if j.Script > 0 {
 		env := slices.DeleteFunc(slices.Clone(j.Env), func(v string) bool { return strings.HasPrefix(v, JavaOptions) })
@@ -78,9 +78,10 @@ func (w *warmStart) prepare(j *Job, binds []Bind) error {
 	if !isCold && isReady && w.parent.pristine.read(w.parent.pid) {
 		w.key = key
 		w.libraries = map[string]unix.Timespec{}
-		for dir := range strings.SplitSeq(folders, "\x00") {
+		// The watched paths may have the settings of libraries.
+		for _, dir := range append(strings.Split(folders, "\x00"), p.Watched...) {
 			// A scrub could not look at a folder of the view, which has no call then.
-			if slices.ContainsFunc(binds, func(b Bind) bool { return strings.HasPrefix(dir+"/", b.Path+"/") }) {
+			if slices.ContainsFunc(p.Binds, func(b Bind) bool { return strings.HasPrefix(dir+"/", b.Path+"/") }) {
 				w.libraries[dir] = changeTime(dir)
 			}
 		}

@@ -94,6 +94,13 @@ def make_imports(files, seen):
                     return make_imports(sources_of(name), seen)
                 if name.partition(".")[0] in FORK_SAFE:
                     exec(compile(ast.Module([step], []), file, "exec"), names)
+                elif is_installed(name):  # it may change what later imports do
+                    return
+
+
+def is_installed(name):
+    """Reports whether a module is that of a package, and not of the standard library."""
+    return PathFinder.find_spec(name.partition(".")[0], [at for at in libraries if at.endswith("-packages")])
 
 
 def capturing(action):

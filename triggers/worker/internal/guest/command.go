@@ -17,13 +17,8 @@ const inputSize = 256 << 10
 func (h *client) RunCommand(cmd *wake.Cmd) (exit wake.Exit, err error) {
 	h.command.Lock()
 	defer h.command.Unlock()
-	if t := cmd.Terminal; t != nil {
-		err := h.call(protocol.OpTerminal, func(c *protocol.Conn) {
-			c.PutString(t.Record)
-			c.PutStrings(t.Line)
-			c.PutBool(t.Warm)
-		}, nil)
-		if err != nil {
+	if cmd.Terminal != nil {
+		if err := h.sendTerminal(cmd.Terminal); err != nil {
 			return exit, err
 		}
 	}
@@ -54,6 +49,7 @@ func (h *client) RunCommand(cmd *wake.Cmd) (exit wake.Exit, err error) {
 			kind = protocol.CommandEvent(d.Byte())
 			if kind == protocol.CommandEnded {
 				exit, err = d.Exit(), d.Result()
+				exit.TookAnother = d.Bool()
 			} else {
 				buf = append(buf[:0], d.Bytes(protocol.MaxData)...)
 			}
@@ -86,4 +82,31 @@ func (h *client) sendInput(r io.Reader, buf []byte) error {
 		return fmt.Errorf("read Stdin: %w", err)
 	}
 	return h.call(protocol.OpCommandInput, func(c *protocol.Conn) { c.PutBytes(buf[:n]) }, nil)
+}
+
+// sendTerminal describes the terminal of the next command.
+func (h *client) sendTerminal(t *wake.Terminal) error {
+	err := h.call(protocol.OpTerminal, func(c *protocol.Conn) {
+		c.PutString(t.Record)
+		c.PutStrings(t.Line)
+		c.PutBool(t.Warm)
+	}, nil)
+	if err != nil {
+		return err
+	}
+
+	for _, v := range t.Volumes {
+		err := h.call(protocol.OpVolume, func(c *protocol.Conn) {
+			c.PutString(v.Path)
+			c.PutString(v.Folder)
+			c.PutBool(v.Direct)
+		}, nil)
+		if err != nil {
+			return err
+		}
+	}
+	if t.SavesOutput {
+		return h.call(protocol.OpSavesOutput, func(*protocol.Conn) {}, nil)
+	}
+	return nil
 }

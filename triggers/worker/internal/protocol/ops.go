@@ -47,7 +47,7 @@ const (
 	OpRestrictResult // path, last sources
 	OpMakeDir        // path, is for a result
 	OpCommand        // args, env, paths, from, dir, results, state, input, combined → error
-	OpCommandNext    // → a CommandEvent; then data, or for CommandEnded an exit and an error
+	OpCommandNext    // → a CommandEvent; data, or for CommandEnded: exit, error, took another
 	OpCommandInput   // data, empty at the end
 	OpCommandKill    // nothing
 	OpShare          // file, source file, size → bytes
@@ -64,6 +64,8 @@ const (
 	OpMoveGuarded    // old path, new path
 	OpReject         // event, reason → error
 	OpSetProblem     // name, text → error
+	OpVolume         // path, folder, direct; adds a wake.Volume to the last OpTerminal
+	OpSavesOutput    // nothing; sets that field of the last OpTerminal
 
 	OpLimit // one more than the last operation
 )
