@@ -225,7 +225,11 @@ func (h *fileHandlers) allLive(ctx context.Context, withWatches bool) (map[strin
 
 // dismiss serves "trigger.dismiss".
 func (h *fileHandlers) dismiss(ctx context.Context, q admin.FunctionRequest) (none admin.None, err error) {
-	if _, err := h.triggers.find(ctx, q.Trigger); err != nil {
+	t, err := h.triggers.find(ctx, q.Trigger)
+	if err != nil {
+		return none, err
+	}
+	if err := triggers.DismissDiscards(ctx, h.triggers.session, &t, h.triggers.clock()); err != nil {
 		return none, err
 	}
 
