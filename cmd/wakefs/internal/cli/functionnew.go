@@ -47,6 +47,7 @@ Type it where it works in your terminal, with these in place of the paths:
   {dir}   its folder                   {stem}  its name without the ending of --match
   {out}   the folder for its results: --out, or the same subfolder of it that the file has in --in
 
+They begin as you spell --in and --out, which may lead through the mount point or a link.
 No shell reads the command. The folder gets copies of the scripts and settings that it names, and of
 the files that those mention. A venv, a conda environment and node_modules are used where they lie.
 To change the command, run this again. "function test" and "function install" notice other edits.
@@ -77,14 +78,13 @@ changed for the time of --settle. {file} and {dir} are then that folder.`,
 		Args: args(nameAndCommand),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			name := a[0]
+			if around.Script != "" || len(a) > 1 {
+				around.Name, around.Command = wrap.NameFor(name), a[1:]
+				return wrapCommand(cmd, around)
+			}
 			if !token.IsIdentifier(name) || !layout.IsScript(name+".go") || !goBuilds(name+".go") {
 				return usagef("invalid script name %q: use letters, digits and _, such as resize_photos, "+
 					"without _ at the start, or an ending that means something to Go, such as _test or _windows", name)
-			}
-			if around.Script != "" || len(a) > 1 {
-				around.Name = name
-				around.Command = a[1:]
-				return wrapCommand(cmd, around)
 			}
 
 			var misplaced error

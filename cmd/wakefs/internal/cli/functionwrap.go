@@ -13,6 +13,7 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/wrap"
+	"github.com/wakefs/wakefs/triggers/install"
 )
 
 // commandFlags returns the flags of `function new` that go only with a command, or with --run.
@@ -84,6 +85,10 @@ func lineOfNew(cmd *cobra.Command, o *wrap.Options) string {
 
 // wrapCommand writes the folder of a function around a command, and says how to go on.
 func wrapCommand(cmd *cobra.Command, o wrap.Options) error {
+	if err := install.CheckName(o.Name); err != nil {
+		return usagef("%w", err)
+	}
+
 	o.Line = lineOfNew(cmd, &o)
 	earlier := wrap.ReadOrigin(o.Name)
 	f, written, err := writeWrapped(o)
@@ -174,6 +179,9 @@ func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 	}
 	if o.Every != "" {
 		fmt.Fprintf(out, "each scheduled run handles all files again; `wakefs function run %s` begins one at once\n", o.Name)
+	}
+	if line := strings.Join(f.Command, " "); strings.Contains(line, "{dir}") && strings.Contains(line, "{out}") && !o.Flat {
+		fmt.Fprintf(out, "each subfolder of %s gets an {out} of its own; if the command builds one tree in %s, add --flat\n", o.In, o.Out)
 	}
 	adviseSettle(out, o.Needs, o.Settle != 0, "--settle 1m")
 	for _, name := range f.Shared {

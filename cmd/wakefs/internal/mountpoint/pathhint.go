@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
@@ -33,33 +32,33 @@ func PathHint(path string) string {
 	return ""
 }
 
-// Roots returns the local mount points that show the root of a wakefs.
-func Roots() (dirs []string, err error) {
+// A Table has the folder of wakefs that each local mount point shows. A bind mount may show any.
+type Table map[string]string
+
+// ReadTable returns the mounts of wakefs on this machine.
+func ReadTable() (Table, error) {
 	mounts, err := wakefsMounts()
+	t := Table{}
 	for _, m := range mounts {
-		if m.Root == "/" {
-			dirs = append(dirs, m.Mountpoint)
-		}
+		t[m.Mountpoint] = m.Root
 	}
-	slices.Sort(dirs)
-	return slices.Compact(dirs), err
+	return t, err
 }
 
-// Inside returns the path in wakefs for a host path below one of the Roots, unless it may mean that
-// very path in wakefs.
-func Inside(name string) (inside string, ok bool) {
-	abs, err := Abs(name)
-	if name == "" || err != nil || PathHint(abs) == "" {
-		return "", false
+// Locate returns the path in wakefs to which an absolute host path leads, and the mount point on
+// its way. Both are empty if it leads elsewhere. The path need not exist.
+func (t Table) Locate(name string) (inside, mountPoint string) {
+	if len(t) == 0 {
+		return "", ""
 	}
 
-	roots, _ := Roots() // PathHint has just listed them
-	for _, root := range slices.Backward(roots) {
-		if rest, ok := strings.CutPrefix(abs, root+"/"); ok {
-			return "/" + rest, true
+	name = resolved(name)
+	for dir := name; dir != "/"; dir = filepath.Dir(dir) {
+		if folder, ok := t[dir]; ok {
+			return filepath.Join(folder, name[len(dir):]), dir
 		}
 	}
-	return "", false
+	return "", ""
 }
 
 // Split divides a host path into the local mount point of wakefs that contains it and the path
@@ -111,7 +110,7 @@ func resolved(path string) string {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		return real
 	}
-	if path == "/" {
+	if path == "/" || path == "." {
 		return path
 	}
 	return filepath.Join(resolved(filepath.Dir(path)), filepath.Base(path))

@@ -8,13 +8,13 @@ import (
 	"github.com/wakefs/wakefs/triggers/terminal"
 )
 
-func TestCalledProgramsAreDeclared(t *testing.T) {
+func TestCalledProgramsNeedNoGrant(t *testing.T) {
 	const text = "x=$(extract a | perl -p | sort | absent)\n# git\ngit=1; echo ${git} $((git + 1))"
 	dir := project(t, map[string]string{"a.sh": text, "bin/extract": "#!/bin/sh\n"})
 	t.Setenv("PATH", dir+"/bin:/usr/bin:/bin")
 
 	source := compiled(t, options("bash", "a.sh", "{file}")).Files["f.go"]
-	if !strings.Contains(source, "//wake:allow run bash extract="+dir+"/bin/extract perl\n") {
+	if !strings.Contains(source, "//wake:allow run bash\n//wake:allow path "+dir+"/bin\n") {
 		t.Error(source)
 	}
 }
@@ -58,30 +58,30 @@ func TestProgramsThatOtherLanguagesStart(t *testing.T) {
 		t.Setenv("PATH", dir+"/bin:/usr/bin:/bin")
 
 		source := compiled(t, options("cat", tt.name, "{file}")).Files["f.go"]
-		if slices.Contains(strings.Fields(source), "tool="+dir+"/bin/tool") != tt.starts {
+		if slices.Contains(strings.Fields(source), dir+"/bin") != tt.starts {
 			t.Errorf("%s gives\n%s", tt.text, source)
 		}
 	}
 }
 
-func TestProgramsBehindOptionsAndVariables(t *testing.T) {
+func TestProgramsThatAShellStarts(t *testing.T) {
 	for text, starts := range map[string]bool{
-		`tar -cJf "$2/a" "$1"`:           true,
-		`tar cJf a b`:                    true,
-		`tar -caf "$2/a.tar.xz" b`:       true,
-		`tar --xz -cf a b`:               true,
-		`tar -I 'xz -9' -cf a b`:         true,
-		`Z=${Z:-xz}; echo a | $Z`:        true,
-		`Z=${Z:-xz} N=1; echo a | $Z`:    true,
-		`Z=xz; echo a | $Z`:              true,
-		`d=xz; mv a ${d}ip`:              false,
-		`tar -czf a.tgz June; echo a.xz`: false,
+		`echo "now; xz it" | cat`:              false,
+		"cat <<E\nxz a\nE":                     false,
+		`xz() { :; }; xz`:                      false,
+		`case $1 in *.a) xz "$1" ;; esac`:      true,
+		`find . -exec sh -c 'xz "$1"' sh {} +`: true,
+		`Z=${Z:-xz}; echo a | $Z`:              true,
+		`Z=${Z:-xz} N=1; echo a | $Z`:          true,
+		`Z=xz; echo a | $Z`:                    true,
+		`d=xz; mv a ${d}ip`:                    false,
+		`tar -czf a.tgz June; echo a.xz`:       false,
 	} {
 		dir := project(t, map[string]string{"a.sh": text, "bin/xz": "#!/bin/sh\n"})
 		t.Setenv("PATH", dir+"/bin:/usr/bin:/bin")
 
 		source := compiled(t, options("sh", "a.sh", "{file}")).Files["f.go"]
-		if slices.Contains(strings.Fields(source), "xz="+dir+"/bin/xz") != starts {
+		if slices.Contains(strings.Fields(source), dir+"/bin") != starts {
 			t.Errorf("%s gives\n%s", text, source)
 		}
 	}

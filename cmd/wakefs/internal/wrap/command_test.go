@@ -60,7 +60,7 @@ func TestFilesAndEnvironments(t *testing.T) {
 		"conda/conda-meta/history": "", "conda/bin/align": program, "v/pyvenv.cfg": "", "v/bin/report": program,
 		"bin/node": program, "bin/Rscript": program + "echo $HOME/rlib", "rlib/x": "", "node_modules/x/index.js": "",
 		"package.json": "{}", "src/a.js": "require('./b')", "src/b.js": "", "conf/a.ini": "", "models/m.bin": strings.Repeat("\x00", 1<<20),
-		"calls.sh": "cat $1 | align", "computes.sh": "p=al; ${p}ign", "reads.sh": ". ./.env", ".env": "",
+		"calls.sh": "cat $1 | align", "computes.sh": "p=$(echo al); ${p}ign", "reads.sh": ". ./.env", ".env": "",
 	})
 	t.Setenv("PATH", dir+"/bin:/usr/bin:/bin")
 
@@ -135,7 +135,7 @@ func TestExistingTemporaryFileIsNamed(t *testing.T) {
 }
 
 func TestComputedProgramIsNoSurprise(t *testing.T) {
-	dir := project(t, map[string]string{"bin/perl": "#!/bin/sh\n", "a.sh": "p=pe\n${p}rl $1", "b.sh": "wc $1"})
+	dir := project(t, map[string]string{"bin/perl": "#!/bin/sh\n", "a.sh": "p=$(echo pe)\n${p}rl $1", "b.sh": "wc $1"})
 	t.Setenv("PATH", dir+"/bin:/usr/bin:/bin")
 
 	if f := compiled(t, options("sh", "a.sh", "{file}")); len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0], "bin/perl") {
@@ -143,5 +143,36 @@ func TestComputedProgramIsNoSurprise(t *testing.T) {
 	}
 	if f := compiled(t, options("sh", "b.sh", "{file}")); len(f.Warnings) != 0 {
 		t.Errorf("b.sh has the warnings %q", f.Warnings)
+	}
+}
+
+func TestCommentsAndPatternsCauseNoWarning(t *testing.T) {
+	t.Setenv("API_TOKEN", "x")
+	for name, text := range map[string]string{
+		"a.sh":  "wc $1 # curl /etc/a.conf $API_TOKEN\nsed 's/a/b/' $1; echo '$API_TOKEN'",
+		"a.js":  "f('a // b') // curl /etc/a.conf\n/* see\n /etc/a.conf */",
+		"a.py":  "#!/usr/bin/python3\n\"\"\"curl /etc/a.conf\"\"\"\ndef f():\n    '''\n    /etc/a.conf\n    '''\n    g() # /etc/a.conf",
+		"a.pl":  "die 'usage: /path/to/file'; $n++ while /N/g;\n=pod\n\n/etc/a.conf\n=cut",
+		"a.php": "<?php // /etc/a.conf",
+		"a.lua": "-- /etc/a.conf",
+	} {
+		project(t, map[string]string{name: text})
+		if f := compiled(t, options("cat", name, "{file}")); f.Warnings != nil {
+			t.Errorf("%s: %q", name, f.Warnings)
+		}
+	}
+}
+
+func TestNamesThatPeopleGive(t *testing.T) {
+	project(t, map[string]string{"ocr": "#!/bin/sh\n"})
+	for given, want := range map[string]string{
+		"post-consume": "post-consume", "./scan.sh": "scan", "2pdf": "2pdf", "import": "import", "ocr": "ocr-function",
+		"smoke_test": "smoke-test", "to pdf.v2.py": "to-pdf-v2",
+	} {
+		o := options("cat", "{file}")
+		o.Name = NameFor(given)
+		if _, err := New(o); err != nil || o.Name != want {
+			t.Errorf("%s gives %s: %v", given, o.Name, err)
+		}
 	}
 }

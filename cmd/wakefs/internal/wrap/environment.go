@@ -247,6 +247,9 @@ func (e *environment) addModules(file string) error {
 	case is(`node(js)?`, name):
 		e.hasNode = true
 		e.addLinkedPackages(filepath.SplitList(os.Getenv("NODE_PATH"))...)
+	case is(`npm|npx|yarn|pnpm`, name):
+		_, err := e.use("node")
+		return err
 	case is(pythons, name):
 		lines, err := ask(file, "-c", askPython)
 		if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/terminal"
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // room is how many bytes the copies may have. The Go file takes the rest.
@@ -113,7 +114,7 @@ func (b *builder) addWithout() error {
 			label = terminal.Current + path.Clean(word)
 		}
 		if label == "" && path.IsAbs(word) && !withinAny(b.roots[0], []string{local}) && local != b.home {
-			b.forgone = append(b.forgone, local)
+			b.record.Without = append(b.record.Without, local)
 			continue
 		}
 		if label == "" {
@@ -145,8 +146,11 @@ func (b *builder) bring(word string) error {
 	if _, err := os.Stat(local); err != nil {
 		return err
 	}
-	if err := checkOutsideMounts(local); err != nil {
-		return err
+	if inside := b.inWakefs(local); b.staysInWakefs(local) {
+		if !b.o.sees(inside) {
+			b.o.Read = append(b.o.Read, inside)
+		}
+		return nil
 	}
 
 	b.named = append(b.named, local)
@@ -171,13 +175,6 @@ func (b *builder) bring(word string) error {
 	return nil
 }
 
-func checkOutsideMounts(local string) error {
-	if hint := mountpoint.PathHint(local); hint != "" {
-		return usagef("%s, and pass its folder with --read or --write", hint)
-	}
-	return nil
-}
-
 // cutOption splits a word such as --config=FILE after its equals sign.
 func cutOption(word string) (option, value string) {
 	name, value, ok := strings.Cut(word, "=")
@@ -191,8 +188,14 @@ func cutOption(word string) (option, value string) {
 func (b *builder) addArgument(word string) (string, error) {
 	option, value := cutOption(word)
 	isAbs := path.IsAbs(value)
-	if inside, ok := b.throughMount(value); ok {
-		return option + inside, nil
+	if local, err := mountpoint.Abs(value); err == nil && b.namesWakefs(value, local) {
+		if b.o.FromRoot {
+			return option + b.inWakefs(local) + value[len(strings.TrimRight(value, "/")):], nil
+		}
+		if !b.keepsSpelling(value) {
+			return option + local, nil
+		}
+		return word, nil
 	}
 	isElsewhere := isAbs && (b.o.sees(value) || isShown(value) || withinAny(value, []string{"/dev", "/proc"}))
 	if isElsewhere || strings.Trim(value, "./") == "" || path.Clean(value) == "/tmp" {
@@ -215,11 +218,6 @@ func (b *builder) addArgument(word string) (string, error) {
 	}
 	isScript := isCode(local, headOf(local))
 	isOutside := !withinAny(local, b.roots)
-	if !isScript && mountpoint.PathHint(b.roots[0]+"/") == "" {
-		if err := checkOutsideMounts(local); err != nil {
-			return "", err
-		}
-	}
 
 	switch {
 	case isInstalled(local):
@@ -234,10 +232,20 @@ func (b *builder) addArgument(word string) (string, error) {
 
 	b.named = append(b.named, local)
 	name, err := b.addNamed(local, isScript)
+	if b.sharedDir != "" && !withinAny(local, b.roots[:1]) {
+		return option + path.Join(wake.FilesDir, name), err
+	}
 	if name == path.Clean(value) {
 		return word, err
 	}
 	return option + "./" + name, err
+}
+
+// namesWakefs reports whether an argument is a path in wakefs. In a current folder there, any word
+// leads into wakefs, so only an existing name counts.
+func (b *builder) namesWakefs(value, local string) bool {
+	isPath := exists(value) || (strings.Contains(value, "/") && value[0] != '{')
+	return isPath && b.staysInWakefs(local)
 }
 
 // addNamed adds a path below one of the roots, and returns its name in the function.
@@ -263,6 +271,9 @@ func (b *builder) add(root, name string) error {
 		return nil
 	case first != "":
 		return fmt.Errorf("%s and %s would both be %s in the function; rename one", first, local, name)
+	}
+	if b.staysInWakefs(local) {
+		return nil
 	}
 	b.origins[name] = local
 	if isEnvironment(local) {
@@ -316,7 +327,9 @@ func (b *builder) addInParts(root, name string) error {
 	entries, err := b.neighbors(local)
 	hasCode := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return isCode(e.Name(), "") })
 	if name != "." && (err != nil || !hasCode || len(entries) > most || name[0] == '.') {
-		b.wishFor(terminal.Current+name, local)
+		if b.sharedDir == "" || !isFolder(local) {
+			b.wishFor(terminal.Current+name, local)
+		}
 		return nil
 	}
 
@@ -341,6 +354,8 @@ func (b *builder) read(root, name string) (map[string]string, error) {
 			return err
 		case e.IsDir() && p != name && (e.Name() == "__pycache__" || e.Name()[0] == '.' || isEnvironment(root+"/"+p)):
 			return fs.SkipDir
+		case p != name && b.staysInWakefs(filepath.Join(root, p)):
+			return skip(e)
 		case e.IsDir() || p != name && (e.Name()[0] == '.' || b.record.Owns(terminal.Current+p)):
 			return nil
 		}
@@ -364,6 +379,14 @@ func (b *builder) read(root, name string) (map[string]string, error) {
 		return err
 	})
 	return found, err
+}
+
+// skip makes fs.WalkDir go on with the next name.
+func skip(e fs.DirEntry) error {
+	if e.IsDir() {
+		return fs.SkipDir
+	}
+	return nil
 }
 
 func isPrintable(text string) bool {
@@ -398,7 +421,7 @@ func (b *builder) finishFiles() error {
 	for _, w := range b.wishes {
 		b.grant(w)
 	}
-	b.InResults = len(b.Files) == 0 && !slices.ContainsFunc(b.wishes, func(w wish) bool {
+	b.InResults = len(b.Files) == 0 && !b.usesSharedDir && !slices.ContainsFunc(b.wishes, func(w wish) bool {
 		return strings.HasPrefix(w.label, terminal.Current)
 	})
 

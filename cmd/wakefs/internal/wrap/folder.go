@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -58,6 +59,23 @@ func checksumOfCopies(files map[string]string) string {
 	files = maps.Clone(files)
 	DropPrivate(files)
 	return checksum(files)
+}
+
+var notInName = regexp.MustCompile(`[^\pL\pN_-]+|_(test)$`)
+
+// NameFor returns the name of a function for the one that a user has given it, which may be that of
+// its script. The function's folder needs a name that no file has.
+func NameFor(given string) string {
+	name := filepath.Base(given)
+	if isCode(name, "") {
+		name = strings.TrimSuffix(name, filepath.Ext(name))
+	}
+	name = strings.TrimLeft(notInName.ReplaceAllString(name, "-$1"), "-_")
+
+	if info, err := os.Lstat(name); name == "testdata" || (err == nil && !info.IsDir()) {
+		return name + "-function"
+	}
+	return name
 }
 
 // IsWritten reports whether Write has made a function, given the files of a version.

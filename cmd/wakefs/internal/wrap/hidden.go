@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/triggers/terminal"
 )
 
@@ -26,6 +25,10 @@ var (
 	dataDirs = []string{"/srv", "/mnt", "/media", "/data"}
 	// mixedDirs also have what libraries look for. Only a path below them is recorded, if it is named.
 	mixedDirs = []string{"/", "/home", "/root", "/opt", "/var", "/var/cache", "/var/lib", "/var/tmp"}
+	// watchedDirs are shown read-only. A folder in them is recorded so that a write to it fails the
+	// call, unless programs are loaded from it.
+	watchedDirs       = []string{"/usr/local", "/usr/share"}
+	isInstallationDir = regexp.MustCompile(`^/usr/\w+$|/(?:s?bin|lib\w*)(?:/|$)`)
 	// systemDirs are the sandbox's own, or have nothing of the user's.
 	systemDirs = []string{"/dev", "/proc", "/sys", "/tmp", "/etc", "/run", "/var/run", "/var/lock"}
 )
@@ -36,7 +39,7 @@ func (b *builder) namedOnMachine(texts []string) (paths []string) {
 	seen := map[string]bool{}
 	for _, p := range captured(pathInText, commentLine.ReplaceAllString(strings.Join(texts, "\n"), "")) {
 		p = filepath.Clean(p)
-		if seen[p] || len(paths) == maxHidden || !b.isHidden(p) {
+		if seen[p] || len(paths) == maxHidden || (!b.isHidden(p) && !withinAny(p, watchedDirs)) {
 			continue
 		}
 		seen[p] = true
@@ -44,7 +47,8 @@ func (b *builder) namedOnMachine(texts []string) (paths []string) {
 		if !exists(p) {
 			p = filepath.Dir(p)
 		}
-		if exists(p) && !slices.Contains(mixedDirs, p) && mountpoint.PathHint(p+"/") == "" {
+		isInstallation := isShown(p) && (!isFolder(p) || isInstallationDir.MatchString(p))
+		if exists(p) && !slices.Contains(mixedDirs, p) && !isInstallation {
 			addOnce(&paths, p)
 		}
 	}
@@ -53,7 +57,8 @@ func (b *builder) namedOnMachine(texts []string) (paths []string) {
 
 // isHidden reports whether the function lacks a path, and the user has not chosen that.
 func (b *builder) isHidden(p string) bool {
-	return !isShown(p) && !b.o.sees(p) && !withinAny(p, slices.Concat(systemDirs, b.forgone, b.shownDirs()))
+	return !isShown(p) && !b.o.sees(p) && !withinAny(p, slices.Concat(systemDirs, b.record.Without, b.shownDirs())) &&
+		b.inWakefs(p) == ""
 }
 
 // shownDirs returns the local paths that the command has under those names.
@@ -64,7 +69,10 @@ func (b *builder) shownDirs() []string {
 
 // leadsOn reports whether the command has something below a directory, which so must exist for it.
 func (b *builder) leadsOn(dir string) bool {
-	below := slices.Concat(b.shownDirs(), b.forgone, []string{b.o.In, b.o.Out, b.o.Done, b.o.Failed}, b.o.Read, b.o.Write)
+	below := slices.Concat(b.shownDirs(), b.record.Without, []string{b.o.In, b.o.Out, b.o.Done, b.o.Failed}, b.o.Read, b.o.Write)
+	for _, v := range b.volumes {
+		below = append(below, v.Path)
+	}
 	return slices.ContainsFunc(below, func(p string) bool { return strings.HasPrefix(p, dir+"/") })
 }
 
@@ -79,6 +87,8 @@ func (b *builder) listHidden(list *[]string, dir string) {
 	entries, _ := os.ReadDir(dir) // the command cannot list it in the terminal either
 	for _, e := range entries[:min(len(entries), smallFolder)] {
 		switch p := filepath.Join(dir, e.Name()); {
+		case b.entersWakefs(p):
+			b.addVolume(p)
 		case len(*list) == maxHidden || e.Name()[0] == '.' || !b.isHidden(p):
 		case b.leadsOn(p):
 			b.listHidden(list, p)
@@ -91,9 +101,11 @@ func (b *builder) listHidden(list *[]string, dir string) {
 // surveyMachine gives the record the hidden paths that the function's own texts name, and returns
 // the others, which are private.
 func (b *builder) surveyMachine() (private []string) {
-	own := slices.Concat(b.Command, b.o.Env, []string{b.allCode()})
+	own := []string{b.allCode()}
 	for _, name := range slices.Sorted(maps.Keys(b.Files)) {
-		own = append(own, b.Files[name])
+		if !isCode(name, b.Files[name]) {
+			own = append(own, b.Files[name])
+		}
 	}
 	for _, label := range slices.Sorted(maps.Keys(b.entries)) {
 		if e := b.entries[label]; e.Kind == terminal.Copy || e.Kind == terminal.Program {

@@ -92,7 +92,7 @@ func (b *builder) suggest(local string) error {
 	switch {
 	case err != nil || label == "" || b.record.Owns(label):
 	case name == ".cache" || b.isShared(local):
-	case b.isBehindMount(local): // the command gets the file itself
+	case b.inWakefs(b.home) == "" && b.staysInWakefs(local):
 	case environmentOf(local) != "":
 		return b.link(local)
 	case (!info.IsDir() || name[0] == '.') && b.leavesOutKeys(local):

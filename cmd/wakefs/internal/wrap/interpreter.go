@@ -1,8 +1,10 @@
 package wrap
 
 import (
+	"cmp"
 	"fmt"
 	"path"
+	"regexp"
 	"strings"
 
 	"github.com/wakefs/wakefs/triggers/script"
@@ -33,6 +35,30 @@ func interpreterOf(name, text string) ([]string, error) {
 		return nil, fmt.Errorf("cannot tell what runs %s; give it a first line such as #!/usr/bin/env python3", name)
 	}
 	return words, nil
+}
+
+// comments has the patterns of comments, by a script's interpreter.
+var comments = map[string]string{
+	"node": `//.*|/\*(?s:.*?)\*/`,
+	"php":  `(?://|#).*|/\*(?s:.*?)\*/`,
+	"lua":  `--\[\[(?s:.*?)\]\]|--.*`,
+	"perl": `(?:^|\s)#.*|^=\w(?s:.*?)(?:^=cut|\z)|^__END__(?s:.*)`,
+	"ruby": `(?:^|\s)#(?:[^{\n].*)?$|^=begin(?s:.*?)^=end`,
+	// A string at the beginning of a file or block only documents it.
+	"python": `(?:\A(?:#.*|\s)*|:\s*\n\s*)r?(?:"""(?s:.*?)"""|\x27{3}(?s:.*?)\x27{3})|#.*`,
+}
+
+// withoutComments returns the text of a script. That of a shell script stays, for its parser.
+func withoutComments(name, text string) string {
+	if isShell(name, text) {
+		return text
+	}
+
+	pattern := `(?:^|\s)#.*`
+	if words, err := interpreterOf(name, text); err == nil {
+		pattern = cmp.Or(comments[strings.TrimRight(path.Base(words[0]), "js0123456789.")], pattern)
+	}
+	return regexp.MustCompile(`(?m)`+pattern+`|(?P<kept>`+anyString+`)`).ReplaceAllString(text, "$kept")
 }
 
 // isCode reports whether a file is a script, by its name or its first line.

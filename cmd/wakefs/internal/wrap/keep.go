@@ -60,7 +60,7 @@ func (b *builder) addKeep() {
 		}
 	}
 
-	text := b.allCode()
+	text := strings.Join(slices.Concat(b.Command, slices.Collect(maps.Values(b.scripts()))), "\n")
 	seen, size := map[string]bool{}, 0
 	for i, glob := range slices.Concat(globs, ofSettings) {
 		if seen[glob] || size > maxKeep {
@@ -75,7 +75,8 @@ func (b *builder) addKeep() {
 		b.record.Keep = append(b.record.Keep, glob)
 
 		isFileName := hasEnding.MatchString(glob) && !terminal.IsCode(glob) && !slices.Contains(globs, "*"+glob)
-		if (isFileName && endsPath(text, glob)) || strings.HasSuffix(glob, "/*") {
+		isNoise := glob == b.o.Match || strings.Count(glob, " ") > 2 // the inputs, or a sentence
+		if (isFileName && !isNoise && endsPath(text, glob)) || strings.HasSuffix(glob, "/*") {
 			b.Keeps = append(b.Keeps, glob)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -28,11 +27,6 @@ func (b *builder) checkOptions() error {
 	for _, word := range slices.Concat([]string{o.Match}, o.Read, o.Write, o.Servers, o.Budget) {
 		if strings.ContainsFunc(word, unicode.IsControl) {
 			return usagef("%q has a control character; remove it", word)
-		}
-	}
-	for _, folder := range slices.Concat(o.Read, o.Write) {
-		if hint := mountpoint.PathHint(folder); hint != "" {
-			return usagef("%s", hint)
 		}
 	}
 	for _, name := range o.Secrets {

@@ -12,26 +12,22 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/triggers/terminal"
 )
 
 // A script may lie in a home folder, among private and large files. So a function gets only the
 // neighbors that the script mentions, or that a neighbor which it got mentions.
 
-// neighbors lists a directory, without mounts of wakefs and the function's own folder.
+// neighbors lists a directory, without the function's own folder.
 func (b *builder) neighbors(dir string) ([]fs.DirEntry, error) {
 	entries, err := os.ReadDir(dir)
 	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
 		at := filepath.Join(dir, e.Name())
 		isFunction := e.Name() == b.o.Name+".go" || exists(filepath.Join(at, e.Name()+".go"))
 		isRecord := e.Name() == recordFile(b.o.Name) || e.Name() == namesFile(b.o.Name)
-		return isFunction || isRecord || e.IsDir() && isMount(at) || e.Name() == "__pycache__"
+		return isFunction || isRecord || e.Name() == "__pycache__"
 	}), err
 }
-
-// isMount reports whether a directory is a mount of wakefs.
-func isMount(dir string) bool { return exists(dir+"/triggers") && mountpoint.PathHint(dir+"/") != "" }
 
 // addMentioned adds the names in a directory that a text mentions, and the settings of the script
 // main, if that is not empty.

@@ -30,6 +30,7 @@ type Origin struct {
 	Named    []string          // the local paths that the user has named
 	Listings map[string]string // a checksum of the names in each directory with Sources
 
+	Format    int    // 0 up to release 0.9.0
 	Variables string // a checksum of those that decide what the function gets
 	Folder    uint64 // its inode number, which a copy from elsewhere does not have
 
@@ -55,7 +56,7 @@ func (f *Function) writeOrigin() (err error) {
 	if err := unix.Stat(f.name, &folder); err != nil {
 		return &fs.PathError{Op: "stat", Path: f.name, Err: err}
 	}
-	o := Origin{Options: f.asked, Sources: f.sources, Variables: variablesOf(&f.asked), Folder: folder.Ino}
+	o := Origin{Options: f.asked, Sources: f.sources, Variables: variablesOf(&f.asked), Folder: folder.Ino, Format: 1}
 	o.Copies, o.Mounts = map[string]string{}, f.mounts
 	for name, local := range f.origins {
 		o.Copies[local] = name
@@ -80,6 +81,8 @@ func ReadOrigin(folder string) *Origin {
 	if !ok || json.Unmarshal([]byte(text), o) != nil || !sameFile(folder, filepath.Join(o.Dir, o.Options.Name)) {
 		return nil
 	}
+
+	o.Options.FromRoot = o.Options.FromRoot || o.Format == 0 // its script may rely on those paths
 
 	var dir, info unix.Stat_t
 	if errors.Join(unix.Stat(folder, &dir), unix.Lstat(file, &info)) == nil {
@@ -126,8 +129,9 @@ func (o *Origin) Repeat(write func(Options) error) error {
 		return errors.New("this terminal has another environment than the one in which it was written")
 	}
 
+	mounted := mountpoint.All()
 	for _, dir := range o.Mounts {
-		if mountpoint.PathHint(dir+"/") == "" {
+		if !slices.Contains(mounted, dir) {
 			return fmt.Errorf("wakefs is no longer mounted at %q", dir)
 		}
 	}

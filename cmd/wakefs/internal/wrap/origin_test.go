@@ -1,8 +1,10 @@
 package wrap
 
 import (
+	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -81,6 +83,24 @@ func TestOriginNoticesOtherNames(t *testing.T) {
 
 		if got := ReadOrigin("f").HasOtherNames(); got != want {
 			t.Errorf("after %s: %v", edit, got)
+		}
+	}
+}
+
+func TestFunctionOfAnEarlierReleaseKeepsItsPaths(t *testing.T) {
+	project(t, map[string]string{"a.sh": "true"})
+	if _, err := compiled(t, options("sh", "a.sh", "{file}")).Write(); err != nil {
+		t.Fatal(err)
+	}
+	text, _ := readSmall("f/" + originFile)
+	if err := os.WriteFile("f/"+originFile, []byte(strings.Replace(text, `"Format":1,`, "", 1)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	for range 2 {
+		f := compiled(t, ReadOrigin("f").Options)
+		if _, err := f.Write(); err != nil || strings.Contains(f.Files[f.Record], "layout") {
+			t.Errorf("%v\n%s", err, f.Files[f.Record])
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/terminal"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -73,20 +72,18 @@ type found struct {
 	info  fs.FileInfo
 }
 
-// tree returns the files and folders at and below a path, without caches. It returns nil if there
-// are more than most, or if one is unreadable or no plain folder.
-func tree(local string, most int) (list []found) {
+// tree returns the files and folders at and below a path, without caches and ways into wakefs. It
+// returns nil if there are more than most, or if one is unreadable or no plain folder.
+func (b *builder) tree(local string, most int) (list []found) {
 	err := fs.WalkDir(os.DirFS(filepath.Dir(local)), filepath.Base(local), func(p string, e fs.DirEntry, err error) error {
 		below := strings.TrimPrefix(p, filepath.Base(local))
 		switch {
 		case err != nil:
 			return err
-		case len(list) == most || e.IsDir() && (isEnvironment(local+below) || isMount(local+below)):
+		case len(list) == most || e.IsDir() && isEnvironment(local+below):
 			return errUnfit
-		case below != "" && terminal.IsCache(e.Name()) && e.IsDir():
-			return fs.SkipDir
-		case below != "" && terminal.IsCache(e.Name()):
-			return nil
+		case below != "" && (terminal.IsCache(e.Name()) || (!e.Type().IsRegular() && b.entersWakefs(local+below))):
+			return skip(e)
 		}
 
 		info, err := os.Stat(local + below)
@@ -107,7 +104,7 @@ func tree(local string, most int) (list []found) {
 // grant copies a wish into the record. One that is too large is used where it lies, but only if the
 // user has named it: the script may as well write the file that it mentions.
 func (b *builder) grant(w wish) {
-	files := tree(w.local, manyNames)
+	files := b.tree(w.local, manyNames)
 	if b.copyAll(w, files) {
 		return
 	}
@@ -116,7 +113,7 @@ func (b *builder) grant(w wish) {
 	switch {
 	case !withinAny(w.local, b.named):
 		addOnce(&b.TooLarge, name)
-	case !isReadableInPlace(w.local) || mountpoint.PathHint(w.local) != "":
+	case !isReadableInPlace(w.local) || b.inWakefs(w.local) != "":
 		b.await(w)
 	default:
 		addOnce(&b.linked, w.local)
@@ -200,9 +197,15 @@ func (b *builder) copyCommand(w wish) string {
 }
 
 // linkNodePaths shows the paths that are used where they lie under their names in the terminal.
+// The two folders cannot be at their own paths if such a path would hide what has come along.
 func (b *builder) linkNodePaths() {
+	b.record.InPlace = !b.o.FromRoot
 	for _, local := range b.NodePaths {
-		if label := b.labelOf(local); label != "" && !b.has(label) && !b.folders[label] {
+		switch label := b.labelOf(local); {
+		case label == "" || b.entries[label].Kind == terminal.Link:
+		case b.has(label) || b.folders[label]:
+			b.record.InPlace = false
+		default:
 			b.enter(terminal.Entry{Kind: terminal.Link, Path: label, Data: local})
 		}
 	}
@@ -220,6 +223,8 @@ func (b *builder) survey(prefix, dir string) error {
 		info, err := os.Stat(local)
 		switch {
 		case err != nil || terminal.IsCache(e.Name()):
+		case !e.Type().IsRegular() && b.entersWakefs(local) && !b.has(label) && !b.folders[label]:
+			b.enter(b.linkTo(label, local))
 		case info.IsDir():
 			if err := b.surveyFolder(label, local); err != nil {
 				return err
@@ -243,7 +248,7 @@ func (b *builder) surveyFolder(label, local string) error {
 	case b.record.Owns(label):
 		b.enter(terminal.Entry{Kind: terminal.Folder, Path: label})
 		return nil
-	case b.folders[label] || b.isShared(local) || len(b.entries) < manyNames && tree(local, smallFolder) != nil:
+	case b.folders[label] || b.isShared(local) || len(b.entries) < manyNames && b.tree(local, smallFolder) != nil:
 		b.enter(terminal.Entry{Kind: terminal.Folder, Path: label})
 		return b.survey(label+"/", local)
 	}
@@ -262,17 +267,20 @@ func (b *builder) writeRecord() error {
 	if err := b.addStamps(); err != nil {
 		return err
 	}
-	if err := b.linkMounts(); err != nil {
-		return err
-	}
+	above := b.surveyAbove()
+	b.linkVolumes()
+	b.record.Users, b.record.Groups = b.namedAccounts("/etc/passwd"), b.namedAccounts("/etc/group")
 
 	needed := maps.Clone(b.folders)
 	for label := range b.entries {
 		needed[label] = true
 	}
-	private := terminal.Record{Home: b.record.Home, Above: b.surveyAbove(), Machine: b.surveyMachine(), Programs: b.surveyPrograms()}
+	private := terminal.Record{Home: b.record.Home, Above: above, Machine: b.surveyMachine(), Programs: b.surveyPrograms()}
 
-	for _, root := range b.roots {
+	for i, root := range b.roots {
+		if i == 0 && b.sharedDir != "" && !b.InResults { // the command gets the folder itself
+			continue
+		}
 		if err := b.survey(terminal.Current, root); err != nil {
 			return err
 		}
@@ -313,12 +321,30 @@ func (b *builder) addStamps() error {
 func (b *builder) surveyAbove() (names []string) {
 	entries, _ := os.ReadDir(filepath.Dir(b.roots[0])) // the command cannot list it either
 	for _, e := range entries[:min(len(entries), smallFolder)] {
+		local := filepath.Join(filepath.Dir(b.roots[0]), e.Name())
+		if b.entersWakefs(local) && strings.Contains(b.allCode(), "../"+e.Name()) {
+			b.addVolume(local)
+		}
 		if !terminal.IsCache(e.Name()) {
 			names = append(names, e.Name())
 			b.size += len(strconv.Quote(e.Name())) + len("above \n")
 		}
 	}
 	return names
+}
+
+// namedAccounts returns the users or groups of a file like passwd(5) that the command or its
+// settings name, as for chown.
+func (b *builder) namedAccounts(file string) (accounts []terminal.Account) {
+	words := moduleName.FindAllString(b.allTexts(), -1)
+	text, _ := os.ReadFile(file) // without it the terminal has no names either
+	for line := range strings.Lines(string(text)) {
+		fields := strings.Split(line+"::", ":")
+		if id, err := strconv.ParseUint(fields[2], 10, 32); err == nil && slices.Contains(words, fields[0]) {
+			accounts = append(accounts, terminal.Account{Name: fields[0], ID: uint32(id)})
+		}
+	}
+	return accounts
 }
 
 // surveyPrograms returns the first names in the directories of PATH.

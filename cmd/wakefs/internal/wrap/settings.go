@@ -35,15 +35,46 @@ var (
 	dataAtHome = regexp.MustCompile(`(?:~|HOME\}?"?)(/\.local/(?:share|state)/.*)`)
 )
 
-// allCode returns the command, its variables and its scripts as one text, without comment lines.
+// allCode returns the command, its variables and its scripts as one text; see plainCode.
 func (b *builder) allCode() string {
+	code := b.plainCode()
 	texts := slices.Concat(b.Command, b.o.Env)
-	for _, name := range slices.Sorted(maps.Keys(b.Files)) {
-		if isCode(name, b.Files[name]) || terminal.IsCode(name) {
-			texts = append(texts, b.Files[name])
+	for _, name := range slices.Sorted(maps.Keys(code)) {
+		texts = append(texts, code[name])
+	}
+	return strings.Join(texts, "\n")
+}
+
+// allTexts is allCode with the settings.
+func (b *builder) allTexts() string {
+	return b.allCode() + "\n" + strings.Join(slices.Sorted(maps.Values(b.settingsTexts())), "\n")
+}
+
+// scripts returns the copies that are code, and the code in the command.
+func (b *builder) scripts() map[string]string {
+	texts := maps.Clone(b.Files)
+	maps.DeleteFunc(texts, func(name, text string) bool { return !isCode(name, text) && !terminal.IsCode(name) })
+
+	code := inlineCode(b.Command)
+	for _, i := range slices.Sorted(maps.Keys(code)) {
+		if code[i].programs == shells {
+			texts["the command"] += "#!/bin/sh\n"
+		}
+		texts["the command"] += b.Command[i] + "\n"
+	}
+	return texts
+}
+
+// plainCode returns the scripts without their comments, and of a shell script only the words.
+func (b *builder) plainCode() map[string]string {
+	texts := b.scripts()
+	for name, text := range texts {
+		texts[name] = withoutComments(name, text)
+		if isShell(name, text) {
+			texts[name] = strings.Join(parseShell(text, b.home).words, "\n")
 		}
 	}
-	return commentLine.ReplaceAllString(strings.Join(texts, "\n"), "")
+	return texts
 }
 
 // settingsTexts returns the copies that are named like settings, without comment lines.
@@ -98,7 +129,7 @@ func (b *builder) leavesOutKeys(local string) bool {
 	isKey := func(f found) bool {
 		return keyPath.MatchString(local+f.below) || keyText.MatchString(headOf(local+f.below))
 	}
-	if !keyPath.MatchString(local) && !slices.ContainsFunc(tree(local, manyNames), isKey) {
+	if !keyPath.MatchString(local) && !slices.ContainsFunc(b.tree(local, manyNames), isKey) {
 		return false
 	}
 	addOnce(&b.keys, local)

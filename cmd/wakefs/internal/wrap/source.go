@@ -5,6 +5,7 @@ import (
 	_ "embed"
 	"fmt"
 	"go/format"
+	"go/token"
 	"maps"
 	"regexp"
 	"slices"
@@ -44,10 +45,15 @@ func (b *builder) source() (string, error) {
 		shared = slices.Concat(b.Shared, fixedNames(texts))
 	}
 
+	packageName := "main"
+	if token.IsIdentifier(b.o.Name) {
+		packageName = b.o.Name
+	}
+
 	var text bytes.Buffer
 	err := functionTemplate.Execute(&text, map[string]any{
 		"O": b.o, "F": b.Function, "Directives": b.directives(), "Subfolders": subfolders, "Shared": shared,
-		"RuleStart": b.o.ruleStart(), "Zone": b.localZone(), "Env": b.variables(),
+		"RuleStart": b.o.ruleStart(), "Zone": b.localZone(), "Env": b.variables(), "Volumes": b.volumes, "Package": packageName,
 		"Match": strings.TrimPrefix(script.SplitRule("/" + b.o.Match)[0], "/"),
 	})
 	if err != nil {
@@ -80,7 +86,7 @@ func (b *builder) directives() (lines []string) {
 	// One glob has both parts of the record, since each glob must match a file.
 	records := "{" + b.Record + "," + b.record.Names + "}"
 	lines = append(lines, "files "+strings.Join(append(mapped(b.declared, literalGlob), records), " "))
-	add("allow run", script.QuotePath, append([]string{b.program}, b.called...)...)
+	add("allow run", script.QuotePath, b.program)
 	add("allow path", script.QuotePath, b.NodePaths...)
 	add("allow read", script.QuotePath, b.o.Read...)
 	add("allow write", script.QuotePath, append(written, b.o.Write...)...)

@@ -7,7 +7,7 @@
 // them (environment.go). A line that cannot mean what it does in a terminal is refused (line.go),
 // and what a script would miss of the machine becomes a warning (machine.go), and fails the call
 // that looks for it (hidden.go). The folder remembers what it was written from (origin.go), and
-// keeps the recorded names out of git (private.go).
+// keeps the recorded names out of git (private.go). Paths into wakefs stay as they are (mounts.go).
 package wrap
 
 import (
@@ -20,13 +20,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/terminal"
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // Options describe a function. Local paths start at the working directory.
 type Options struct {
-	Name    string   // an identifier
+	Name    string   // see NameFor
 	Line    string   // the command that has asked for the function
 	Command []string // with the placeholders of wake.Job
 	Script  string   // a local script, for which New chooses the Command
@@ -54,6 +56,9 @@ type Options struct {
 	Concurrency int      // 0 chooses it
 	Warm        bool     // see wake.Terminal
 	Append      []string // the files that the command only appends to
+
+	// FromRoot gives the command the paths from the root of wakefs, as releases up to 0.9.0 did.
+	FromRoot bool
 }
 
 // isPerFolder reports whether the function is called once for a folder, not for each of its files.
@@ -97,14 +102,17 @@ type builder struct {
 	env environment
 
 	program  string   // as //wake:allow run has it
-	called   []string // likewise, the programs that it starts in turn
 	declared []string // for //wake:files; a directory ends in a slash
 	size     int      // of Files, in bytes
 	roots    []string // the local directories whose layout Files have
 	linked   []string // local paths that the script finds beside itself
 	keys     []string // local paths that are left out because they have private keys
-	forgone  []string // the paths of the machine that --without names
 	home     string   // the user's home folder, or ""
+
+	table         mountpoint.Table
+	volumes       []wake.Volume
+	sharedDir     string // the folder of wakefs that the current folder is, or ""
+	usesSharedDir bool   // the command names something in it
 
 	record  terminal.Record
 	wishes  []wish
@@ -119,8 +127,6 @@ func New(o Options) (*Function, error) {
 	}}
 	b.asked, b.sources = o, map[string]string{}
 	b.o.Env = slices.Clone(o.Env) // addArguments changes it
-	b.o.translateFolders()
-	b.Options = b.o
 	b.State, b.home = path.Join("/state", o.Name), homeFolder()
 	b.entries, b.folders = map[string]terminal.Entry{}, map[string]bool{}
 	b.env = environment{bins: map[string]string{}, files: map[string]string{}}
@@ -132,8 +138,9 @@ func New(o Options) (*Function, error) {
 	b.roots = []string{root}
 
 	steps := []func() error{
-		b.checkOptions, b.checkSchedule, b.checkUnit, b.checkHotFolder, b.addWithout, b.chooseCommand, b.checkLine,
-		b.addProgram, b.addArguments, b.addWith, b.addSettings, b.checkWarm, b.checkAppends, b.addCalled, b.env.useActive,
+		b.translateFolders, b.checkOptions, b.checkSchedule, b.checkUnit, b.checkHotFolder, b.addWithout, b.chooseCommand,
+		b.checkLine, b.addProgram, b.addArguments, b.addWith, b.addSettings, b.checkWarm, b.checkAppends,
+		b.addImplied, b.addCalled, b.env.useActive,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {

@@ -1,0 +1,75 @@
+package e2e
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// The script files its result by taking its own spelling of the folder off its argument.
+func TestPathsKeepTheirSpelling(t *testing.T) {
+	n := startNode(t, allowRun(t, "bash")...)
+	for name, folder := range map[string]string{
+		"mount": "$top/mnt/$f", "link": "$HOME/job/files", "relative": "files", "current": ".",
+	} {
+		n.inTerminal(name, `mkdir -p $top/mnt/$f/{in/may,out}; ln -s $top/mnt/$f files; [ $f != current ] || cd files
+			echo 'to=DIR/out${1#DIR/in}; mkdir -p ${to%/*}; cp $1 $to' | sed 's|DIR|`+folder+`|g' | sed "s|.top|$top|g; s|\$f|$f|g" >file.sh
+			wakefs function new $f-hook.sh --in `+folder+`/in --out `+folder+`/out -- bash file.sh {file}
+			cp -r $f-hook $top/mnt/triggers/; wakefs function wait
+			echo text >$top/mnt/$f/in/may/a; wakefs function wait; cmp $top/mnt/$f/{in,out}/may/a`)
+	}
+}
+
+func TestDiscardedInputWarnsUntilDismissed(t *testing.T) {
+	n := startNode(t, allowRun(t, "bash")...)
+	n.inTerminal("f", `echo 'grep -q keep "$1" || rm "$1"' >run.sh
+		wakefs function new filter --in /in -- bash run.sh {file}
+		wakefs function new nightly --in /old --every @yearly -- bash run.sh {file}
+		cp -r filter nightly $top/mnt/triggers/; wakefs function wait`)
+	warnings := func(arrival string) int {
+		n.write(arrival, "spam")
+		n.ok("function", "wait")
+		return strings.Count(n.shell()("wakefs status 2>&1 || true"), "discards-input")
+	}
+
+	n.write("old/a", "spam")
+	n.ok("function", "run", "nightly")
+	if got := warnings("in/a"); got != 1 {
+		t.Errorf("%d functions warn", got)
+	}
+	n.exits(exitOK, "show filter", `"/.past/deleted/in/a"`)
+	n.prints("cat .past/deleted/in/a; find in old -type f", "spam")
+
+	n.ok("function", "dismiss", "filter")
+	if warnings("in/b") != 0 {
+		t.Error("the warning has returned")
+	}
+}
+
+// The kernel says what a script's chmod, chgrp and chown have given to whom.
+func TestScriptSetsTheAccessOfItsResult(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root, to act as other users")
+	}
+	n := startNode(t, allowRun(t, "bash")...)
+	n.inTerminal("f", `echo 'r=$2/${1##*/}; cat $1 >$r; chown daemon:4321 $r; chmod 775 $r' >run.sh
+		wakefs function new f --in /in --out /out -- bash run.sh {file} {out}
+		cp -r f $top/mnt/triggers/; wakefs function wait; chmod 755 $top; cd $top/mnt; mkdir in new
+		for spec in 644:4321 640:4321 640:1234; do echo x >new/$spec; chmod ${spec%:*} new/$spec; chgrp ${spec#*:} new/$spec; done
+		mv new/* in; wakefs function wait`)
+
+	n.prints("cd out; stat -c '%n %a %U %g' *", "640:1234 770 root 1234\n640:4321 770 root 4321\n644:4321 775 daemon 4321\n")
+	n.prints("cd out; setpriv --reuid 2002 --regid 4321 --clear-groups grep -ls x * || true", "640:4321\n644:4321\n")
+	if log := n.ok("function", "logs", "f"); strings.Count(log, "was not applied") != 2 {
+		t.Errorf("the log:\n%s", log)
+	}
+}
+
+func TestScriptThatTakesOneFileAtEachRun(t *testing.T) {
+	n := startNode(t, allowRun(t, "bash")...)
+	n.inTerminal("f", `echo 'for x in /in/*; do mv $x /out; break; done' >run.sh
+		wakefs function new f --in /in --out /out --concurrency 1 -- bash run.sh
+		mkdir $top/mnt/in; echo x >$top/mnt/in/a; cp -r f $top/mnt/triggers/; wakefs function wait`)
+	n.write("in/b", "x")
+	n.soonPrints("find in out -type f | sort", "out/a\nout/b\n")
+}
