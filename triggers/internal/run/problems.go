@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 // ownProblems implements wake.ProblemSetter for one run of a function. It collects what the
@@ -56,6 +57,9 @@ func (p *ownProblems) SetProblem(name, text string) error {
 		return fmt.Errorf("set problem %q: %v", name, p.loadErr) // not %w: no cause may pass for a misuse
 	}
 
+	if name == worker.DiscardProblem && text != "" && textOf(p.latest, name) != "" {
+		return nil // it goes on naming the first file
+	}
 	p.latest = withProblem(p.latest, registry.Problem{Name: name, Text: text, Since: p.now})
 	if textOf(p.latest, name) != text {
 		return fmt.Errorf("set problem %q: %w: a function has at most %d problems; name several things in one text",

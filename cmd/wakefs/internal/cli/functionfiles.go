@@ -272,9 +272,12 @@ func nextStep(o *admin.Outcome) string {
 func newFunctionDismiss() *cobra.Command {
 	return &cobra.Command{
 		Use:   "dismiss NAME",
-		Short: "End the warning that a function has rejected its last files",
+		Short: "End the warning that a function rejects or discards its files",
 		Long: `End the warning that a function has rejected its last three files. The files stay rejected, and
-three further rejections in a row warn again. The warning also ends when a file succeeds.`,
+three further rejections in a row warn again. The warning also ends when a file succeeds.
+
+It also ends the warning that a command removes its files and leaves nothing of them in wakefs.
+That one does not return until the function is deployed again.`,
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			_, err := call(cmd.Context(), admin.DismissRejections, admin.FunctionRequest{Trigger: a[0]})
