@@ -30,6 +30,9 @@ type Options struct {
 	// like Idle, but on every node: they share the leader and the disks. It must be safe for
 	// concurrent use. nil: always 1.
 	Quiet func() float64
+	// Busy reports whether a user has just made a request. Passes and steps then slow down. It must
+	// be fast, and safe for concurrent use. nil: never.
+	Busy func() bool
 	// OwnerLimits are cluster-wide rate limits on the functions of each owner except root.
 	OwnerLimits []fs.Limit
 	// OwnerBudget caps the budget of each call of every owner except root. A zero field caps
@@ -81,7 +84,7 @@ func (o *Options) ofRunner() run.Options {
 func (o *Options) ofDispatcher() dispatch.Options {
 	return dispatch.Options{
 		Options: o.ofRunner(), Output: o.Output, Log: o.Log, Feed: o.Feed, Meter: cmp.Or(o.Meter, new(Meter)),
-		Idle: o.Idle, Quiet: o.Quiet, MetadataFull: o.MetadataFull, Window: o.Window,
+		Idle: o.Idle, Quiet: o.Quiet, Busy: o.Busy, MetadataFull: o.MetadataFull, Window: o.Window,
 		OwnerLimits: o.OwnerLimits, OwnerBudget: o.OwnerBudget, ID: o.ID, Name: o.Name, Near: o.Near,
 	}
 }

@@ -19,6 +19,7 @@ type Options struct {
 	Meter  Meter // nil: nothing is counted
 
 	Idle, Quiet  func() float64
+	Busy         func() bool
 	MetadataFull func() bool
 	Window       int
 	OwnerLimits  []fs.Limit

@@ -53,6 +53,7 @@ func (d *Dispatcher) capacityLocked() sched.Capacity {
 	used, slots := d.usedLocked(), d.o.Workers
 	free := sched.Capacity{Idle: d.mu.idle || d.peers.anyIdleLocked(), RemoteOnly: used >= slots}
 	free.Workers = slots + d.peers.workersLocked()
+	free.UsersBusy = d.o.Busy != nil && d.o.Busy()
 	if len(d.mu.grants) > 0 {
 		free.Blocked = d.blockedLocked
 	}

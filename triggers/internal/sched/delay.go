@@ -49,6 +49,9 @@ func (q *Queue) settled(w *delayedItem) {
 
 // Promote makes the delayed invocations that are due ready to run.
 func (q *Queue) Promote(now int64) {
+	if q.nextJob <= now {
+		q.nextJob = 0
+	}
 	for _, l := range q.order {
 		if l.holds[wait.Server].Until <= now {
 			delete(l.holds, wait.Server)

@@ -14,6 +14,7 @@ type Capacity struct {
 	LastSlot   bool // a single slot is left, which is reserved for fast functions
 	Full       bool // no node has a free slot
 	Workers    int  // the slots of all nodes, free or not
+	UsersBusy  bool // users are at work, so jobs are spaced out; see jobSpacing
 
 	// Spare says that although this node is full, it takes a call of a function that is known to be
 	// fast. Trial extends that to a function's first call.
@@ -104,10 +105,14 @@ func (q *Queue) pick(now int64, idle bool) []fs.Invocation {
 
 	hasJobs := func(l *lane) bool { return q.jobsFrom(l) < len(l.items) }
 	withJobs := func(l *lane) []fs.Invocation {
-		if !hasJobs(l) {
+		if !hasJobs(l) || q.nextJob != 0 {
 			return nil
 		}
-		return q.pickLane(l, now, idle, true)
+		call := q.pickLane(l, now, idle, true)
+		if call != nil && q.free.UsersBusy {
+			q.nextJob = now + int64(jobSpacing)
+		}
+		return call
 	}
 	withoutJobs := func(l *lane) []fs.Invocation { return q.pickLane(l, now, idle, false) }
 

@@ -3,6 +3,7 @@ package sched
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -20,6 +21,11 @@ const (
 // maxOvertaken is how many calls in a row may start ahead of waiting jobs. It applies within each
 // trigger, and again among all.
 const maxOvertaken = 4
+
+// jobSpacing is the least time between the starts of two jobs while users are at work. A call's
+// reads and its commit take the leader's locks, its log and its processor at the priority of their
+// requests, so short calls in a row would delay each of those. Long calls are not slowed down.
+const jobSpacing = 5 * time.Millisecond
 
 func (q *Queue) priorityOf(l *lane, inv *fs.Invocation) priority {
 	if p, ok := l.raised[inv.ID]; ok {

@@ -146,3 +146,33 @@ func TestIdlePassAgesFromItsBeginning(t *testing.T) {
 		}
 	}
 }
+
+// TestJobsAreSpacedOutForUsers also checks that a new file does not wait for the pause.
+func TestJobsAreSpacedOutForUsers(t *testing.T) {
+	q := newTestQueue(map[string]Rule{"a": {Concurrency: 8}})
+	for id := range fs.InvocationID(5) {
+		q.Offer(ofPass(id+1, "a", fs.Ino(id+1)), 0)
+	}
+	check := func(now time.Duration, busy bool, want ...fs.InvocationID) {
+		t.Helper()
+		var got []fs.InvocationID
+		for call := q.Pick(int64(now), Capacity{UsersBusy: busy}); call != nil; call = q.Pick(int64(now), Capacity{UsersBusy: busy}) {
+			got = append(got, call[0].ID)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("at %v, the calls %v start, want %v", now, got, want)
+		}
+	}
+
+	check(0, true, 1)
+	if at := time.Duration(q.NextWakeup()); at != jobSpacing {
+		t.Errorf("the next wakeup is at %v", at)
+	}
+	q.Offer(inv(6, "a", 6), 0)
+	check(jobSpacing-1, true, 6)
+	check(jobSpacing, true, 2)
+	check(2*jobSpacing, false, 3, 4, 5)
+	if at := q.NextWakeup(); at != 0 {
+		t.Errorf("an empty queue has a wakeup at %v", time.Duration(at))
+	}
+}

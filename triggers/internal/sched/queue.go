@@ -53,6 +53,7 @@ type Queue struct {
 	free      Capacity                           // of the current pick
 	floor     int64                              // virtual time of the owner served last
 	overtaken int                                // see maxOvertaken
+	nextJob   int64                              // no job starts before it; see jobSpacing
 	timeline  timeline
 	meters    meters
 	demands   map[fs.InvocationID]demand // of running calls under a CPU limit, by first invocation
@@ -222,8 +223,8 @@ func (q *Queue) put(inv fs.Invocation, due, now int64) {
 // NextWakeup returns when the next delayed, batched or rate-limited work is due, or 0 if there is
 // none.
 func (q *Queue) NextWakeup() int64 {
-	at := int64(0)
-	if len(q.delayed) > 0 {
+	at := q.nextJob
+	if len(q.delayed) > 0 && (at == 0 || q.delayed[0].due < at) {
 		at = q.delayed[0].due
 	}
 	for _, l := range q.order {

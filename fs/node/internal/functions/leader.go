@@ -97,7 +97,7 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 		HTTP: sv.o.HTTP, Runnable: sv.o.Runnable, Secrets: f.secrets, Writing: sv.o.Writing, Feed: logging,
 		Meta: runs, Stripes: sv.o.Stripes, Pool: sv.o.Pool, Output: sv.o.Output, Clock: sv.o.Clock,
 		Log: sv.o.Log.With("part", "triggers"), Workers: sv.o.Workers, Window: sv.o.Window,
-		Idle: sv.o.CPUIdle, Quiet: sv.o.Quiet, OwnerLimits: sv.o.OwnerLimits, OwnerBudget: sv.o.OwnerBudget,
+		Idle: sv.o.CPUIdle, Quiet: sv.o.Quiet, Busy: sv.o.Busy, OwnerLimits: sv.o.OwnerLimits, OwnerBudget: sv.o.OwnerBudget,
 		Attention: sv.o.Attention, NodeUser: sv.o.User.UID, Meter: sv.o.Meter, MetadataFull: sv.o.MetadataFull,
 	})
 	folder := client.New(client.Options{Meta: scripts, Stripes: sv.o.Stripes, Clock: sv.o.Clock})

@@ -59,6 +59,7 @@ type Options struct {
 	CPUIdle     func() float64
 	Meter       *triggers.Meter
 	Quiet       func() float64
+	Busy        func() bool
 	Attention   func(context.Context) ([]wake.Problem, error)
 
 	// Secrets.
