@@ -28,7 +28,8 @@ func TestMain(m *testing.M) {
 }
 
 // scripts returns the Runner under test: the compiler and the worker's engine, without the sandbox,
-// which is slow to start. WAKEFS_WITHOUT lists optimizations to switch off, with commas between them.
+// which is slow to start. WAKEFS_WITHOUT lists optimizations to switch off, with commas between
+// them.
 func scripts(t testing.TB) Runner {
 	var without []optimization.Pass
 	for name := range strings.FieldsFuncSeq(os.Getenv("WAKEFS_WITHOUT"), func(r rune) bool { return r == ',' }) {

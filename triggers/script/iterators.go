@@ -12,8 +12,8 @@ import (
 	"golang.org/x/tools/go/ast/astutil"
 )
 
-// A range over an iterator of slices, maps or strings becomes a plain loop. The new loop is a single
-// statement, so that break, continue and labels keep their meaning.
+// A range over an iterator of slices, maps or strings becomes a plain loop. The new loop is a
+// single statement, so that break, continue and labels keep their meaning.
 
 const (
 	plainPath = "iter/plain"
@@ -23,9 +23,9 @@ const (
 //go:embed internal/plain/plain.go
 var plainSource []byte
 
-// The templates of loops. The function start of package plain has the iterator's name, and its first
-// call gets the iterator's arguments. The last statement stands for the assignment to the loop's
-// variables, and for the loop's body. A leading _ stands for $.
+// The templates of loops. The function start of package plain has the iterator's name, and its
+// first call gets the iterator's arguments. The last statement stands for the assignment to the
+// loop's variables, and for the loop's body. A leading _ stands for $.
 const (
 	backwardLoop = `for _list, _i := start(); _i >= 0; _i-- { yield(_i, _list[_i]) }`
 

@@ -42,8 +42,8 @@ func signalQQ(f func(int) int, done chan int) { done <- f(6) }
 
 `
 
-// functionMakers declare a variable VAR, and then the function value NEW that refers to VAR. OLD is an
-// earlier function value, and NUM a number.
+// functionMakers declare a variable VAR, and then the function value NEW that refers to VAR. OLD is
+// an earlier function value, and NUM a number.
 var functionMakers = []string{
 	"VAR := NUM\nNEW := func(x int) int { return x + VAR }",
 	"VAR := NUM\nNEW := func(x int) int { VAR += x; return VAR }",

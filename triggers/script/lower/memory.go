@@ -196,8 +196,8 @@ func (f *body) place(x ssa.Value) string {
 	return "*" + f.v(x)
 }
 
-// index returns an index expression for x. The interpreter rejects a literal that exceeds an array or
-// an int, which a variable's constant value or an argument of an inlined call can do.
+// index returns an index expression for x. The interpreter rejects a literal that exceeds an array
+// or an int, which a variable's constant value or an argument of an inlined call can do.
 func (f *body) index(x, index ssa.Value) string {
 	_, limit := f.length(x)
 	if limit < 0 {
@@ -243,9 +243,9 @@ func (f *body) field(t types.Type, i int) string {
 	return object.FieldName(name, i)
 }
 
-// isHidden reports whether x selects an unexported field of a compiled struct, which the interpreter
-// cannot read. That happens when the field promotes a method, as in binary.NativeEndian. An empty
-// field needs no reading, and any other is refused.
+// isHidden reports whether x selects an unexported field of a compiled struct, which the
+// interpreter cannot read. That happens when the field promotes a method, as in
+// binary.NativeEndian. An empty field needs no reading, and any other is refused.
 func (f *body) isHidden(x ssa.Value) bool {
 	var t types.Type
 	var index int

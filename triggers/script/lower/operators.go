@@ -90,8 +90,8 @@ func (f *body) compareInterfaces(i *ssa.BinOp, x, y string) bool {
 	return true
 }
 
-// roundOnce names the functions of package rt that convert the integers of 64 bits to a float32. The
-// interpreter would round them to a float64 first.
+// roundOnce names the functions of package rt that convert the integers of 64 bits to a float32.
+// The interpreter would round them to a float64 first.
 var roundOnce = map[reflect.Kind]string{
 	reflect.Int: "IntToFloat32", reflect.Int64: "IntToFloat32",
 	reflect.Uint: "UintToFloat32", reflect.Uint64: "UintToFloat32", reflect.Uintptr: "UintToFloat32",

@@ -7,9 +7,9 @@ import (
 	"sync"
 )
 
-// Package gob finds the type in an interface by a registered name, and each name needs a type of its
-// own. The mirror of a struct is unique. Other mirrors, such as the float64 of a type Celsius, get a
-// box around them, which only scripts can decode.
+// Package gob finds the type in an interface by a registered name, and each name needs a type of
+// its own. The mirror of a struct is unique. Other mirrors, such as the float64 of a type Celsius,
+// get a box around them, which only scripts can decode.
 
 // gobTypes has the script's registered types.
 type gobTypes struct {
@@ -32,7 +32,8 @@ func (p *Program) gobOverlays() map[string]any {
 	}
 }
 
-// registerGob registers the type of v under a name, or by compiled if the script has not declared it.
+// registerGob registers the type of v under a name, or by compiled if the script has not declared
+// it.
 func (p *Program) registerGob(v any, name string, compiled func(any)) {
 	t, _ := p.info(Unwrap(v))
 	if t == nil || t.Path != "" || t.foreign(p) {

@@ -62,8 +62,8 @@ func (u *unit) supportsOperation(in ssa.Instruction) bool {
 	switch i := in.(type) {
 	case *ssa.If, *ssa.Return, *ssa.Phi, *ssa.Field, *ssa.Store:
 		return true
-	case *ssa.ChangeType:
-		return !types.IsInterface(i.Type()) // two interfaces with the same methods may differ in their words
+	case *ssa.ChangeType: // two interfaces with the same methods may differ in their words
+		return !types.IsInterface(i.Type())
 	case *ssa.BinOp:
 		return u.calculable(i.X.Type()) || comparesPointers(i) || u.native(i) >= 0
 	case *ssa.UnOp:

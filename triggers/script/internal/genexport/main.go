@@ -141,15 +141,16 @@ func addFile(z *zip.Writer, name, file string) error {
 	return err
 }
 
-// makeGeneric gives a function of container/heap a type parameter for its first parameter, the heap.
+// makeGeneric gives a function of container/heap a type parameter for its first parameter, the
+// heap.
 func makeGeneric(fn *ast.FuncDecl) {
 	heap, param := fn.Type.Params.List[0], ast.NewIdent("H")
 	fn.Type.TypeParams = &ast.FieldList{List: []*ast.Field{{Names: []*ast.Ident{param}, Type: heap.Type}}}
 	heap.Type = param
 }
 
-// addSource writes the source files in dir as the package path, with a copyright notice and no other
-// comments. It applies edit to each function.
+// addSource writes the source files in dir as the package path, with a copyright notice and no
+// other comments. It applies edit to each function.
 func addSource(z *zip.Writer, dir, path string, edit func(*ast.FuncDecl)) error {
 	names, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {

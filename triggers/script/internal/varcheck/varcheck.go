@@ -4,8 +4,8 @@
 // Wherever package lower writes the variable of an SSA value, it adds a [Label] for that value.
 // [Check] builds the control-flow graph of the text. From each labeled read, it walks back along
 // every path, and the first assignment to the variable must have the same label. A closure, a
-// deferred call and a goroutine receive their variables as arguments, so those reads are in the text
-// too. Variables without labels are never shared, and need no proof.
+// deferred call and a goroutine receive their variables as arguments, so those reads are in the
+// text too. Variables without labels are never shared, and need no proof.
 //
 // labels.go has the annotations, and graph.go parses the text.
 package varcheck
