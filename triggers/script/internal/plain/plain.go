@@ -15,7 +15,7 @@ func Backward[S ~[]E, E any](s S) (S, int) { return s, len(s) - 1 }
 // Chunk returns its arguments, and panics if slices.Chunk does.
 func Chunk[S ~[]E, E any](s S, n int) (S, int) {
 	if n < 1 {
-		slices.Chunk(s, n)
+		_ = slices.Chunk(s, n)
 	}
 	return s, n
 }
