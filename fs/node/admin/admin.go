@@ -376,7 +376,7 @@ type WaitRequest struct {
 	Timeout time.Duration `json:"timeout_ns"`
 	// File limits the wait to saved scripts, and to the arrival of the file at this path, or of those
 	// below it. It then waits for no call. A leader of release 0.9.0 waits for all of them.
-	File []byte `json:"file,omitempty"`
+	File RawPath `json:"file,omitempty"`
 }
 
 // RunRequest is the request of the stream "trigger.run", which returns one RunReport per line. The

@@ -31,7 +31,7 @@ func waitForFile(ctx context.Context, out io.Writer, q admin.WaitRequest, name s
 	if err != nil {
 		return err
 	}
-	q.File = []byte(at.path)
+	q.File = admin.RawPath(at.path)
 
 	list, pending, err := awaitOutcomes(ctx, q)
 	if err != nil {
