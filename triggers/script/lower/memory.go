@@ -2,11 +2,13 @@ package lower
 
 import (
 	"fmt"
+	"go/ast"
 	"go/constant"
 	"go/token"
 	"go/types"
 	"math"
 	"reflect"
+	"slices"
 
 	"golang.org/x/tools/go/ssa"
 
@@ -307,6 +309,7 @@ func (f *body) unop(i *ssa.UnOp) {
 // fuse finds addresses that are used only by loads and stores. These are folded into the
 // assignments instead of being computed.
 func (f *body) fuse() {
+	taken := explicitAddresses(f.fn)
 	var ok func(x ssa.Value) bool
 	ok = func(x ssa.Value) bool {
 		switch x.(type) {
@@ -314,7 +317,7 @@ func (f *body) fuse() {
 		default:
 			return false
 		}
-		if f.isHidden(x) {
+		if f.isHidden(x) || taken[x.Pos()] && mayBeOfNil(x) && !isUsedAtOnce(x) {
 			return false
 		}
 		for _, r := range *x.Referrers() {
@@ -354,6 +357,38 @@ func (f *body) fuse() {
 			}
 		}
 	}
+}
+
+// explicitAddresses returns the positions that package ssa gives to the &x.f and &x[i] of a
+// function. Such an expression panics at once if x is nil, whereas an assignment first evaluates
+// its right side.
+func explicitAddresses(fn *ssa.Function) map[token.Pos]bool {
+	if fn.Syntax() == nil {
+		return nil
+	}
+
+	found := map[token.Pos]bool{}
+	for n := range ast.Preorder(fn.Syntax()) {
+		if address, ok := n.(*ast.UnaryExpr); ok && address.Op == token.AND {
+			switch x := ast.Unparen(address.X).(type) {
+			case *ast.SelectorExpr:
+				found[x.Sel.Pos()] = true
+			case *ast.IndexExpr:
+				found[x.Lbrack] = true
+			}
+		}
+	}
+	return found
+}
+
+// isUsedAtOnce reports whether an address is loaded from before anything else has an effect.
+func isUsedAtOnce(addr ssa.Value) bool {
+	in := addr.(ssa.Instruction)
+	rest := in.Block().Instrs[slices.Index(in.Block().Instrs, in)+1:]
+	return slices.ContainsFunc(*addr.Referrers(), func(r ssa.Instruction) bool {
+		_, isLoad := r.(*ssa.UnOp)
+		return isLoad && noWritesBefore(rest, r)
+	})
 }
 
 // mayBeOfNil reports whether an address is computed from a pointer that may be nil.
