@@ -16,7 +16,7 @@ type Stepper interface {
 //
 // Keep the position in a file, as here, so that the changes of each step happen once. There is no
 // limit on steps, and `wakefs function cancel` ends them. They yield to new events, but later
-// events of the same file or schedule wait for the last step. HandleBatch cannot work in steps.
+// events of the same file or schedule wait for the last step. HandleBatch uses [Context.Postpone].
 func (c *Context) Again() error {
 	if err := c.beginOutbound(0); err != nil {
 		return fmt.Errorf("again: %w", err)

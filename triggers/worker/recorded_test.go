@@ -213,6 +213,12 @@ func useEveryOp(host wake.Host) guest.Handler {
 		if err := errors.Join(c.Reject(events[0], "it is no table"), c.SetProblem("login", "it is refused")); err != nil {
 			return err
 		}
+		if c.Resumed() {
+			return errors.New("the events are new")
+		}
+		if err := c.Postpone(events[0], time.Hour, "it is not accepted"); err != nil {
+			return err
+		}
 		return &wake.RetryError{After: time.Minute, Err: errors.New("that was all")}
 	}
 }

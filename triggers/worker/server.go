@@ -141,6 +141,10 @@ func (s *server) dispatch(o protocol.Op, d *protocol.Decoder) error {
 		return s.onAgain(d)
 	case protocol.OpReject:
 		return s.onReject(d)
+	case protocol.OpPostpone:
+		return s.onPostpone(d)
+	case protocol.OpResumed:
+		return s.onResumed(d)
 	case protocol.OpSetProblem:
 		return s.onSetProblem(d)
 	}

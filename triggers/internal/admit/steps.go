@@ -22,8 +22,9 @@ func WasInterrupted(inv *fs.Invocation) bool {
 // judgeStep applies the rules for a step after the first.
 func (j *Judge) judgeStep(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict) error {
 	e := &v.Inv.Event
-	// The file is the function's own, and its other calls may change it.
-	if gate.SelfCaused(v.Inv) && !e.IsFolderArrival() {
+	// The file is the function's own, and its other calls may change it. Or a batch has postponed the
+	// event, and has kept what it needs of the file.
+	if (gate.SelfCaused(v.Inv) || spec.Batch > 0) && !e.IsFolderArrival() {
 		return j.judgeObstacle(ctx, v)
 	}
 

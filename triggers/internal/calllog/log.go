@@ -80,6 +80,8 @@ type Entry struct {
 	previewed []PreviewFile
 	// contended is the file of its latest conflict with another writer, if that is known.
 	contended string
+	// postponed is set only from the end of a run until the entry is logged.
+	postponed Postponements
 }
 
 // size returns about how many bytes of text an entry has.

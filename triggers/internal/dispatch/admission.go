@@ -34,9 +34,13 @@ type admission struct {
 func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocation) (a admission, again []fs.Invocation) {
 	var dropped []admit.Verdict
 	for i := range call {
-		v := d.judgeEvent(c, spec, &call[i], call[i+1:])
 		one := call[i : i+1]
+		if spec.Batch > 0 && wasPickedAsNew(c, &call[i]) {
+			again = append(again, dueNow(one)...)
+			continue
+		}
 
+		v := d.judgeEvent(c, spec, &call[i], call[i+1:])
 		switch v.Action {
 		case admit.RunEvent:
 			a.add(&v, spec)

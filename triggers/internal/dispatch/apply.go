@@ -71,6 +71,10 @@ func (d *Dispatcher) prepareRepeat(x *execution, decision *retry.Decision) bool 
 }
 
 func (d *Dispatcher) applyDone(x *execution) (again []fs.Invocation) {
+	if postponed := calllog.Postponed(&x.entry); len(postponed) > 0 {
+		return d.applyPostponed(x, postponed)
+	}
+
 	d.recordAs(&x.entry, calllog.ResultDone)
 	if x.entry.Again {
 		return nextStep(x.call)

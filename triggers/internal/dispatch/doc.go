@@ -21,7 +21,8 @@
 //     (execution.go).
 //  8. Apply. Dispatcher.apply proposes the Tx that the decision needs, and writes the log entry
 //     (apply.go). A repetition goes back to step 4. Events that wait or are retried go back to the
-//     scheduler, and so to step 3 (waits.go). waitrank.go reports why they wait.
+//     scheduler, and so to step 3 (waits.go). So do the events that a committed call has continued
+//     (steps.go) or postponed (postponed.go). waitrank.go reports why they wait.
 //
 // Invariants:
 //

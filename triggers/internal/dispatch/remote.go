@@ -375,6 +375,7 @@ func (d *Dispatcher) previewElsewhere(
 func (p *Peer) send(ctx context.Context, q *run.Task, e *calllog.Entry) (*run.Response, run.CallEnd) {
 	run.NoteOutcome(e, &worker.Outcome{}) // clear the previous attempt
 	e.Effects, e.Wrote, e.Rejected = nil, nil, nil
+	calllog.SetPostponed(e, nil)
 	b, err := p.Ask(ctx, q.Append(nil))
 	a := new(run.Response)
 	if err == nil {
@@ -386,5 +387,6 @@ func (p *Peer) send(ctx context.Context, q *run.Task, e *calllog.Entry) (*run.Re
 	run.MergeAttempt(e, &a.Entry)
 	calllog.SetPreviewed(e, a.Previewed)
 	calllog.SetContended(e, a.Contended)
+	calllog.SetPostponed(e, a.Postponed)
 	return a, a.End()
 }

@@ -75,7 +75,7 @@ func (d *Dispatcher) earlierRun(ctx context.Context, t *fs.Trigger, runs *schedu
 			continue
 		}
 
-		if _, isRunning := underway[inv.ID]; isPass || !isRunning && inv.Event.Step == 0 {
+		if _, isRunning := underway[inv.ID]; isPass || !isRunning && (inv.Event.Step == 0 || t.Batch > 0) {
 			return fmt.Sprintf("the one that waits, invocation %d, has begun", inv.ID), nil
 		}
 		i++

@@ -60,6 +60,9 @@ func (d *Dispatcher) restart(c *activeCall, v *admit.Verdict) (again []fs.Invoca
 // the metadata knows what the last step has left of its input.
 func (d *Dispatcher) atPresentStep(c *activeCall) ([]fs.Invocation, error) {
 	picked := c.invocations[0]
+	if len(c.invocations) > 1 && c.waited {
+		return registry.StillWaiting(c.ctx, d.o.Meta, c.invocations), nil
+	}
 	if len(c.invocations) > 1 || !c.waited && picked.Event.Step == 0 {
 		return c.invocations, nil
 	}

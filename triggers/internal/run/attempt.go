@@ -41,6 +41,7 @@ func (a *attempt) run(ctx context.Context) CallEnd {
 	e, f := a.entry, &a.facts
 	a.began = time.Now()
 	e.Effects, e.Wrote, e.Again, e.Rejected = nil, nil, false, nil // clear the previous run
+	calllog.SetPostponed(e, nil)
 
 	f.aborted = a.prepare(ctx)
 	if f.aborted != nil {
@@ -86,6 +87,9 @@ func (a *attempt) collect(ctx context.Context) {
 	f.spec, f.dryRun, f.isFailureCall = a.prog.Spec, a.dryRun, a.live.failure != ""
 	f.asksAgain, f.halfDone = h.AsksAgain(), h.HalfDone()
 	f.rejected, f.misuse = a.live.rejections.state()
+	if _, misuse := a.live.postponements.result(); misuse != nil {
+		f.misuse = misuse
+	}
 	f.obstacle, f.claimErr = h.Obstacle(), h.RefusedClaim()
 	f.usedNetwork, f.outage = len(h.Requests()) > 0 || len(h.Connections()) > 0, h.Outage()
 	f.outcome.Output += a.overlookedRefusal()
@@ -144,6 +148,7 @@ func (a *attempt) store(ctx context.Context) {
 	v := h.Redactor()
 	e.Effects, e.Wrote, e.Again = effects(a.tx), h.Wrote(v.Redact), f.asksAgain
 	e.Rejected = a.live.rejections.list(a.prog.Spec)
+	a.notePostponed()
 	for i := range e.Effects {
 		e.Effects[i] = v.Redact(e.Effects[i])
 	}
@@ -185,7 +190,7 @@ func (a *attempt) acknowledge() {
 	for i := range a.call {
 		inv := &a.call[i]
 		op := &fs.Ack{ID: inv.ID, Attempt: inv.Attempt, Version: spec.Version, NoUndo: spec.NoHistory}
-		op.Step, op.Again = inv.Event.Step, e.Again
+		op.Step, op.Again = inv.Event.Step, e.Again || calllog.Postponed(e).Has(inv.ID)
 		if i == 0 {
 			op.Report = ReportOf(e) // covers the whole call
 			op.Sources = a.host.Sources()

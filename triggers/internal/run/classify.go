@@ -27,7 +27,7 @@ type facts struct {
 	claimErr    error          // a file that its programs write could not be locked
 	asksAgain   bool           // it has called c.Again
 	rejected    bool           // it has called c.Reject
-	misuse      error          // an error of c.Reject, which the function may have ignored
+	misuse      error          // an error of c.Reject or c.Postpone, which the function may have ignored
 	halfDone    error          // likewise, of an operation that has made a part of its changes
 	usedNetwork bool
 	outage      *egress.Outage // a server that was unavailable
@@ -100,7 +100,8 @@ func (f *facts) verdict() worker.Outcome {
 		fail(true, f.misuse.Error())
 	case out.Failed():
 	case f.asksAgain && f.spec.Batch > 0:
-		fail(true, "c.Again continues a single event, so it needs Handle instead of //wake:batch and HandleBatch")
+		fail(true, "c.Again continues a single event, so it needs Handle instead of //wake:batch and HandleBatch, "+
+			"which has c.Postpone")
 	case f.asksAgain && f.isFailureCall:
 		fail(false, "c.Again cannot continue an event that has failed for good")
 	case f.asksAgain && f.rejected:

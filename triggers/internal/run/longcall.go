@@ -26,6 +26,7 @@ type LiveHost struct {
 	*host.Host
 	usageReader
 	*rejections
+	*postponements
 	*ownProblems
 	id        fs.InvocationID // the call's first
 	RunsAs    fs.Cred         // as when the call began

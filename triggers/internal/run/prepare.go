@@ -103,6 +103,7 @@ func (a *attempt) newLiveHost(ctx context.Context) *LiveHost {
 		RunsAs:      t.Owner,
 		failure:     FailureOf(spec, &a.call[0]),
 
+		postponements: &postponements{call: a.call, isBatch: spec.Batch > 0, redact: redact},
 		checkProgram: func(file string) error {
 			if r.trial { // it runs as root, on the files of its user
 				return nil

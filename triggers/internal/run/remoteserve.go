@@ -117,6 +117,7 @@ type Response struct {
 
 	Previewed []calllog.PreviewFile `json:"previewed,omitempty"` // see Entry.Previewed
 	Contended string                `json:"contended,omitempty"` // see calllog.Contended
+	Postponed calllog.Postponements `json:"postponed,omitempty"` // see calllog.Postponed
 }
 
 // setEnd records how the run has ended.
@@ -235,6 +236,7 @@ func (r *Runner) serve(ctx context.Context, q *Task, a *Response) CallEnd {
 	var n Reads
 	end := r.Attempt(n.Counting(ctx), t, prog, q.Call, &a.Entry, &q.Pass)
 	a.Contended = calllog.Contended(&a.Entry)
+	a.Postponed = calllog.Postponed(&a.Entry)
 	NoteReads(&a.Entry, &n)
 	return end
 }

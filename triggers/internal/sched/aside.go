@@ -56,7 +56,7 @@ func (q *Queue) setAside(l *lane, inv *fs.Invocation) bool {
 		return false
 	}
 
-	keys := q.orderKeys(inv)
+	keys := q.keysOfEvent(inv)
 	if (isJob && !isBehind && q.hasJobRoom(l)) || (!isJob && !slices.ContainsFunc(keys, l.aside.keys.has)) {
 		return false
 	}

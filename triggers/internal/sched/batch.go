@@ -6,7 +6,8 @@ import (
 
 // pickBatch returns a batch that is ready: it is full, its oldest event has waited long enough, or
 // it is a retry. A failed batch is never mixed with other events. Its members are recognized by
-// their common RetryAt, or their Outage. It takes the items from from on.
+// their common RetryAt, or their Outage. Resumed events that have waited for a server join one
+// batch instead. It takes the items from from on.
 func (q *Queue) pickBatch(l *lane, r *Rule, from int, now int64) []fs.Invocation {
 	if now < l.batchDue && len(l.items) < r.Batch {
 		return nil // not due, and newer events cannot change that
@@ -16,12 +17,20 @@ func (q *Queue) pickBatch(l *lane, r *Rule, from int, now int64) []fs.Invocation
 	var taken []int
 	mine := make(map[fs.InvocationID]bool)
 	size, full := 0, false
-	for i := from; i < len(l.items) && i < from+l.reach()+r.Batch && !full; i++ {
+	reach := l.reach()
+	if len(l.lines) > 0 { // any number may be blocked in their lines
+		reach = len(l.items)
+	}
+	for i := from; i < len(l.items) && i < from+reach+r.Batch && !full; i++ {
 		inv := l.items[i]
+		isResumed := q.isResumed(&inv)
+		if isResumed && l.isResuming() || len(call) > 0 && isResumed != q.isResumed(&call[0]) {
+			continue
+		}
 		if len(call) > 0 && (inv.Attempt != call[0].Attempt || inv.Retrying() && inv.RetryAt != call[0].RetryAt) {
 			continue
 		}
-		if len(call) > 0 && q.WaitOf(&inv).Outage.Call != q.WaitOf(&call[0]).Outage.Call {
+		if len(call) > 0 && !isResumed && q.WaitOf(&inv).Outage.Call != q.WaitOf(&call[0]).Outage.Call {
 			continue
 		}
 		if !q.unblocked(&inv, mine) {
@@ -50,6 +59,9 @@ func (q *Queue) pickBatch(l *lane, r *Rule, from int, now int64) []fs.Invocation
 			}
 			return nil
 		}
+	}
+	if q.isResumed(&call[0]) {
+		l.resuming = call[0].ID
 	}
 	kept := l.items[:0]
 	for i, inv := range l.items {

@@ -17,9 +17,17 @@ type orderKey struct {
 // OrdersFiles reports whether an order holds among the events of different files.
 func OrdersFiles(o fs.Order) bool { return o == fs.OrderDirectory || o == fs.OrderTrigger }
 
-// orderKeys returns the keys of an invocation. Per-file order uses both the inode and the path,
-// which may have another inode by now.
+// orderKeys returns the keys that an invocation needs to run.
 func (q *Queue) orderKeys(inv *fs.Invocation) []orderKey {
+	if q.isResumed(inv) {
+		return nil
+	}
+	return q.keysOfEvent(inv)
+}
+
+// keysOfEvent returns the keys of an invocation's event. Per-file order uses both the inode and the
+// path, which may have another inode by now.
+func (q *Queue) keysOfEvent(inv *fs.Invocation) []orderKey {
 	t := inv.Trigger
 	switch q.rules[t].Order {
 	case fs.OrderNone:
@@ -48,8 +56,13 @@ func shareKey(order fs.Order, a, b *fs.Event) bool {
 	return true
 }
 
-// unblocked reports whether no invocation outside call holds one of inv's keys.
+// unblocked reports whether no invocation outside call holds one of inv's keys, or is before
+// inv in its line.
 func (q *Queue) unblocked(inv *fs.Invocation, call map[fs.InvocationID]bool) bool {
+	if q.isResumed(inv) {
+		return q.lane(inv.Trigger).isNextInLine(inv, call)
+	}
+
 	for _, at := range q.orderKeys(inv) {
 		if id := q.busy[at]; id != 0 && id != inv.ID && !call[id] {
 			return false

@@ -67,6 +67,9 @@ func (q *Queue) Narrow(call, rest, again []fs.Invocation, now int64) {
 	l := q.lane(call[0].Trigger)
 	rekey(l.began, call[0].ID, rest[0].ID)
 	rekey(q.demands, call[0].ID, rest[0].ID)
+	if l.resuming == call[0].ID {
+		l.resuming = rest[0].ID
+	}
 
 	stays := byID(rest)
 	others := slices.DeleteFunc(slices.Clone(call), func(inv fs.Invocation) bool { return stays[inv.ID] != nil })
@@ -160,7 +163,7 @@ func (q *Queue) pickLane(l *lane, now int64, idle, jobs bool) (call []fs.Invocat
 	r := q.rules[l.trigger]
 	_, held := l.hold(now)
 	l.draining = l.draining && l.running > 0
-	if held || l.draining || len(l.items) == 0 || l.serial > 0 && l.running > 0 || l.running >= q.allowed(l, &r, idle, now) ||
+	if held || l.draining || len(l.items) == 0 || l.isSerialAndBusy() || l.running >= q.allowed(l, &r, idle, now) ||
 		!q.fits(l, &r, now) {
 		l.batchDue, l.limited = 0, 0
 		q.meters.yieldTurn(l.trigger, r.Owner)

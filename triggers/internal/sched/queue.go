@@ -12,7 +12,7 @@
 //   - ordering: events of one file, directory or trigger run one at a time (order.go)
 //   - waits: for a time, a server, a save or a file (waits.go, delay.go, outage.go, reason.go)
 //   - rate limits on calls and CPU time, in sliding windows (limit.go)
-//   - batching (batch.go), and running only on idle nodes (idle.go)
+//   - batching (batch.go, resumed.go), and running only on idle nodes (idle.go)
 //
 // Job.Choose then selects the node (placement.go).
 //
@@ -102,6 +102,8 @@ type lane struct {
 	raised    map[fs.InvocationID]priority // those that have another than their own
 	overtaken int                          // see maxOvertaken
 	stepping  map[fs.InvocationID]uint64   // the finished steps of those that have any
+	lines     map[string][]fs.InvocationID // the same invocations by path, sorted
+	resuming  fs.InvocationID              // the first of the last call for resumed events
 
 	delayedJobs map[fs.InvocationID]bool // the jobs that wait for a time
 	tried       map[fs.InvocationID][]TriedNode
@@ -173,7 +175,7 @@ func (q *Queue) lane(trigger string) *lane {
 			waits: make(map[fs.InvocationID]*Wait), holds: make(map[wait.Cause]Wait),
 			returned: make(map[string][]fs.InvocationID), raised: make(map[fs.InvocationID]priority),
 			stepping: make(map[fs.InvocationID]uint64), delayedJobs: make(map[fs.InvocationID]bool),
-			tried: make(map[fs.InvocationID][]TriedNode),
+			tried: make(map[fs.InvocationID][]TriedNode), lines: make(map[string][]fs.InvocationID),
 		}
 		q.lanes[trigger] = l
 		q.order = append(q.order, l)
@@ -203,6 +205,7 @@ func (q *Queue) add(inv fs.Invocation, now int64) {
 		q.lane(inv.Trigger).noteReturned(&inv)
 	}
 	q.put(inv, due, now)
+	q.resumeOnSchedule(&inv)
 }
 
 // put makes an invocation ready at the time due.
@@ -260,7 +263,7 @@ func (q *Queue) Configure(rules map[string]Rule) {
 		}
 		if !ok {
 			q.drop(name)
-		} else if next.Order != r.Order {
+		} else if next.Order != r.Order || (next.Batch > 0) != (r.Batch > 0) {
 			// The keys have changed, so those of the running calls keep no other call away.
 			q.Drain(name)
 			reordered = append(reordered, name)

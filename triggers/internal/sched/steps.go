@@ -11,6 +11,7 @@ import (
 func (l *lane) noteStep(inv *fs.Invocation) {
 	if inv.Event.Step > 0 {
 		l.stepping[inv.ID] = inv.Event.Step
+		l.joinLine(inv)
 	}
 }
 

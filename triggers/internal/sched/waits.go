@@ -183,6 +183,7 @@ func (q *Queue) unload(l *lane, inv *fs.Invocation) {
 	q.awaited.Delete(inv.ID)
 	delete(q.known, inv.ID)
 	delete(l.stepping, inv.ID)
+	l.leaveLine(inv)
 	l.forgetReturned(inv)
 }
 

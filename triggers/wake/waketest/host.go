@@ -46,11 +46,15 @@ type Host struct {
 	Steps int
 	// Rejected has the reasons of Context.Reject, by the path of the event.
 	Rejected map[string]string
+	// Postponed lists the calls of Context.Postpone.
+	Postponed []Postponement
+	// Resuming is what Context.Resumed returns.
+	Resuming bool
 	// OwnProblems has the texts of Context.SetProblem, by name, until they are taken back.
 	OwnProblems map[string]string
 
 	files *memfs.FS
-	mu    *sync.Mutex // guards the writes to Rejected and OwnProblems; leaf lock
+	mu    *sync.Mutex // guards the writes to Rejected, Postponed and OwnProblems; leaf lock
 }
 
 var (
@@ -63,6 +67,7 @@ var (
 	_ wake.Stepper  = (*Host)(nil)
 	_ wake.Rejecter = (*Host)(nil)
 
+	_ wake.Postponer     = (*Host)(nil)
 	_ wake.ProblemSetter = (*Host)(nil)
 )
 
@@ -117,6 +122,24 @@ func (h *Host) Reject(e wake.Event, reason string) error {
 	h.Rejected[e.Path] = reason
 	return nil
 }
+
+// A Postponement has the arguments of a call of Context.Postpone.
+type Postponement struct {
+	Event  wake.Event
+	Delay  time.Duration
+	Reason string
+}
+
+// Postpone implements wake.Postponer. It takes any event.
+func (h *Host) Postpone(e wake.Event, delay time.Duration, reason string) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.Postponed = append(h.Postponed, Postponement{e, delay, reason})
+	return nil
+}
+
+// Resumed implements wake.Postponer.
+func (h *Host) Resumed() bool { return h.Resuming }
 
 // SetProblem implements wake.ProblemSetter. It keeps the whole text.
 func (h *Host) SetProblem(name, text string) error {

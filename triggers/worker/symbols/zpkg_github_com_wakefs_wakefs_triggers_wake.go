@@ -79,6 +79,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"Metered":        reflect.ValueOf((*wake.Metered)(nil)),
 		"Monitor":        reflect.ValueOf((*wake.Monitor)(nil)),
 		"PermanentError": reflect.ValueOf((*wake.PermanentError)(nil)),
+		"Postponer":      reflect.ValueOf((*wake.Postponer)(nil)),
 		"Problem":        reflect.ValueOf((*wake.Problem)(nil)),
 		"ProblemSetter":  reflect.ValueOf((*wake.ProblemSetter)(nil)),
 		"Rejecter":       reflect.ValueOf((*wake.Rejecter)(nil)),
@@ -99,6 +100,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"_HostConn":      reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_HostConn)(nil)),
 		"_Metered":       reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Metered)(nil)),
 		"_Monitor":       reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Monitor)(nil)),
+		"_Postponer":     reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Postponer)(nil)),
 		"_ProblemSetter": reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_ProblemSetter)(nil)),
 		"_Rejecter":      reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Rejecter)(nil)),
 		"_Stepper":       reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Stepper)(nil)),
@@ -167,6 +169,20 @@ type _github_com_wakefs_wakefs_triggers_wake_Monitor struct {
 
 func (W _github_com_wakefs_wakefs_triggers_wake_Monitor) Attention() ([]wake.Problem, error) {
 	return W.WAttention()
+}
+
+// _github_com_wakefs_wakefs_triggers_wake_Postponer is an interface wrapper for Postponer type
+type _github_com_wakefs_wakefs_triggers_wake_Postponer struct {
+	IValue    interface{}
+	WPostpone func(e wake.Event, delay time.Duration, reason string) error
+	WResumed  func() bool
+}
+
+func (W _github_com_wakefs_wakefs_triggers_wake_Postponer) Postpone(e wake.Event, delay time.Duration, reason string) error {
+	return W.WPostpone(e, delay, reason)
+}
+func (W _github_com_wakefs_wakefs_triggers_wake_Postponer) Resumed() bool {
+	return W.WResumed()
 }
 
 // _github_com_wakefs_wakefs_triggers_wake_ProblemSetter is an interface wrapper for ProblemSetter type

@@ -66,6 +66,8 @@ const (
 	OpSetProblem     // name, text → error
 	OpVolume         // path, folder, direct; adds a wake.Volume to the last OpTerminal
 	OpSavesOutput    // nothing; sets that field of the last OpTerminal
+	OpPostpone       // event, delay in ns, reason → error
+	OpResumed        // → whether the events have had an earlier step
 
 	OpLimit // one more than the last operation
 )
