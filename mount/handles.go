@@ -34,6 +34,7 @@ type handle struct {
 
 	opener    smbd.Kind   // immutable; see samba.go
 	abandoned atomic.Bool // smbd has closed it without a connection
+	edits     atomic.Bool // smbd has opened a whole file, and has not emptied it
 	held      bool        // it has left the table, and stays open as a placeholder
 
 	locksOthers atomic.Bool // it has locks on other files; see markDatabase

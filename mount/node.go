@@ -197,7 +197,7 @@ func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.Att
 		return m.status("setattr", in.NodeId, err)
 	}
 	if op.Set&fs.SetSize != 0 && in.Valid&gofuse.FATTR_FH != 0 {
-		m.noteSambaResize(in.Fh)
+		m.noteSambaResize(in.Fh, a.Size)
 	}
 	m.replyToSetAttr(&r, &a, out)
 	return gofuse.OK

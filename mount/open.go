@@ -39,7 +39,7 @@ func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, o
 	if flags&(unix.O_CREAT|unix.O_TRUNC) != 0 && flags&unix.O_APPEND == 0 {
 		o.writer.Store(h.Process())
 	}
-	m.identifyOpener(o)
+	m.identifyOpener(r.ctx, o, a)
 	out.Fh = r.id
 	if m.direct {
 		m.handles.add(r.id, o)

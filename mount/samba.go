@@ -9,12 +9,16 @@ import (
 )
 
 // smbd's close does not mean that its client has finished; see package smbd. A file that it closes
-// without a connection is unfinished, and one that it leaves empty stays open for its content.
+// without a connection is unfinished, and so is a copy with a range that was never written. A file
+// that it leaves empty stays open for its content.
 
-const smbEnded = "the SMB connection ended in the middle of a copy"
+const (
+	smbEnded = "the SMB connection ended in the middle of a copy"
+	smbHole  = "an SMB client closed it before it had sent all parts, or it is a sparse file"
+)
 
 // identifyOpener notes whether smbd has opened a new handle for writing.
-func (m *Mount) identifyOpener(o *handle) {
+func (m *Mount) identifyOpener(ctx context.Context, o *handle, a *fs.Attr) {
 	process := o.file.Process()
 	known := process != 0 && process != fs.UnknownProcess
 	if !known || !o.writes() || o.file.Flags()&client.Append != 0 {
@@ -25,18 +29,50 @@ func (m *Mount) identifyOpener(o *handle) {
 	if o.opener == smbd.Hidden {
 		m.noteUnseen(unseenStatus)
 	}
+	if o.opener != smbd.Other && a.Size > 0 {
+		isWhole, _ := o.file.IsWhole(ctx) // after an error, the close checks the file as a copy
+		o.edits.Store(isWhole)
+	}
 }
 
 // noteSambaResize counts a change of size as a write. To replace a file, smbd opens it without
 // O_TRUNC, and Windows sets the final size before it sends a byte.
-func (m *Mount) noteSambaResize(fh uint64) {
-	if o := m.handles.get(fh); o != nil && o.opener != smbd.Other {
-		m.setWriter(fh, o, o.file.Process())
+func (m *Mount) noteSambaResize(fh uint64, size int64) {
+	o := m.handles.get(fh)
+	if o == nil || o.opener == smbd.Other {
+		return
+	}
+
+	m.setWriter(fh, o, o.file.Process())
+	if size == 0 {
+		o.edits.Store(false)
 	}
 }
 
-// noteSambaClose reports a file that smbd closes because its client is gone.
+// noteSambaClose reports a file that smbd closes before its client has finished it.
 func (m *Mount) noteSambaClose(ctx context.Context, fh uint64, o *handle) {
+	m.noteSambaHole(ctx, o)
+	m.noteSambaHangup(ctx, fh, o) // its reason says more, so it comes last
+}
+
+// noteSambaHole reports a copy that lacks a part, whatever has closed it. A program that edits a
+// whole file in place, such as a disk image or a database, may leave holes.
+func (m *Mount) noteSambaHole(ctx context.Context, o *handle) {
+	if o.opener == smbd.Other || o.writer.Load() == 0 || o.edits.Load() {
+		return
+	}
+
+	hasHole, err := o.file.HasHole(ctx)
+	switch {
+	case err != nil:
+		o.file.BreakOff("it could not be checked for parts that an SMB client has not sent: " + err.Error())
+	case hasHole:
+		o.file.BreakOff(smbHole)
+	}
+}
+
+// noteSambaHangup reports a file that smbd closes because its client is gone.
+func (m *Mount) noteSambaHangup(ctx context.Context, fh uint64, o *handle) {
 	if o.opener != smbd.Connected {
 		return
 	}

@@ -26,6 +26,37 @@ func (h *Handle) BreakOff(reason string) {
 	}
 }
 
+// IsWhole reports whether the file has arrived with its present content, and is not unfinished.
+func (h *Handle) IsWhole(ctx context.Context) (bool, error) {
+	f := h.f
+	f.mu.Lock()
+	isChanged := f.mu.arrival.isDue()
+	f.mu.Unlock()
+	if isChanged {
+		return false, nil
+	}
+
+	_, err := f.c.meta.GetXattr(ctx, f.ino, fs.UnfinishedXattr)
+	if fs.KindOf(err) == fs.KindNoAttr {
+		return true, nil
+	}
+	return false, err
+}
+
+// HasHole reports whether the file has a range that was never written. It commits the writes.
+func (h *Handle) HasHole(ctx context.Context) (bool, error) {
+	hole, err := h.Seek(ctx, 0, true)
+	if fs.KindOf(err) == fs.KindNotFound { // it is empty
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+
+	size, err := h.f.size(ctx)
+	return hole < size, err
+}
+
 // recordBreak makes it durable that an unfinished file is still being written. The close of an
 // earlier descriptor may have recorded fs.UseClosing, and a crash that lost the release would then
 // make the file whole.

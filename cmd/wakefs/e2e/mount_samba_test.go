@@ -21,6 +21,7 @@ func TestSambaDrive(t *testing.T) {
 	d.takesWholeFiles()
 	d.servesWindows()
 	d.holdsBackBrokenCopies()
+	d.holdsBackCopiesWithHoles()
 
 	d.connect().do(`write(create("stopped"), "half")`)
 	d.connect().do(`close(create("marker"))`)
@@ -97,6 +98,30 @@ func (d *drive) holdsBackBrokenCopies() {
 	if reason := n.unfinishedReason(watched + "whole4"); reason != "" {
 		n.t.Errorf("a file that was only opened is unfinished: %s", reason)
 	}
+}
+
+// holdsBackCopiesWithHoles has a client that stays connected, and closes its files in good order.
+func (d *drive) holdsBackCopiesWithHoles() {
+	const smbHole = "before it had sent all parts"
+	n := d.n
+	n.script("umask 0; truncate -s 16 mnt/%simage", watched)
+	n.expect("image", strings.Repeat("\x00", 16))
+
+	c := d.connect()
+	c.do(`close(write(resize(create("part"), 16), "1234"))`)
+	c.do(`close(resize(create("twice"), 16)); close(write(reopen("twice"), "1234"))`)
+	c.do(`close(write(resize(resize(reopen("whole5"), 0), 16), "1234"))`)
+	c.do(`close(resize(create("filled"), 4)); close(write(reopen("filled"), "1234"))`)
+	c.do(`close(write(resize(create("zeros"), 1 << 20), "\0" * (1 << 20)))`)
+	c.do(`close(write(reopen("image"), "1234"))`)
+
+	n.holdsBack("part", smbHole)
+	n.holdsBack("twice", smbHole)
+	n.awaitUnfinished(watched+"whole5", smbHole)
+	n.expect("filled", "1234")
+	n.expect("zeros", strings.Repeat("\x00", 1<<20))
+	n.expect("image", "1234"+strings.Repeat("\x00", 12))
+	c.kill()
 }
 
 // TestSambaPlaceholders copies as Finder does, which first creates all names, while the node is
