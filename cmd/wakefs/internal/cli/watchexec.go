@@ -150,7 +150,7 @@ func (w *watcher) attend(ctx context.Context, a *watchAnswer, run func(context.C
 
 // runCommand runs the command once. For a durable watch, it returns only when all its processes
 // have ended, except for the daemons of a command that has succeeded.
-func (w *watcher) runCommand(ctx context.Context, e *triggers.WatchEvent, mount string) error {
+func (w *watcher) runCommand(ctx context.Context, e *triggers.WatchEvent, mount string) (err error) {
 	vars := []string{
 		"WAKEFS_EVENT=" + e.Type, "WAKEFS_PATH=" + e.Path, "WAKEFS_OLD_PATH=" + e.OldPath, fmt.Sprint("WAKEFS_SIZE=", e.Size),
 	}
@@ -161,9 +161,14 @@ func (w *watcher) runCommand(ctx context.Context, e *triggers.WatchEvent, mount 
 	if err != nil {
 		return err
 	}
-	if err := w.family.Start(sh, []string{"sh", "-c", w.command}, environWith(vars...), 0); err != nil {
+	if err := w.family.StartCommand(sh, []string{"sh", "-c", w.command}, environWith(vars...)); err != nil {
 		return err
 	}
+	defer func() {
+		if failure := w.family.Release(); failure != nil {
+			err = errors.Join(err, failure)
+		}
+	}()
 
 	status, err := w.family.Wait(ctx)
 	switch {

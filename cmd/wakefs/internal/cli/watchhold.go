@@ -96,7 +96,7 @@ func (w *watcher) supervise(ctx context.Context) (err error) {
 
 	env := environWith(proofVariable+"="+w.hold.proof.Dir, holder.Variable+"="+w.hold.proof.ID)
 	runtime.LockOSThread() // the child is told when this thread ends
-	if err := family.Start(self, os.Args, env, syscall.SIGTERM); err != nil {
+	if err := family.StartWorker(self, os.Args, env); err != nil {
 		return errors.Join(fmt.Errorf("cannot start %s: %w", self, err), w.hold.proof.Remove())
 	}
 	status, stopped := family.Wait(ctx)

@@ -18,8 +18,9 @@ import (
 // A Family is the descendants of this process. It reaps all children, so the process must start
 // none in another way. It is not safe for concurrent use.
 //
-// Commands stay in this process group, where they can ask for a password at the terminal. They
-// cannot get lost, because this process is a subreaper: the kernel makes it the parent of orphans.
+// A command has a process group of its own, so that its `kill 0` does not reach this process;
+// lifeline.go and terminal.go make up for the shared group. Its processes cannot get lost, because
+// this process is a subreaper: the kernel makes it the parent of orphans.
 type Family struct {
 	// Grace is the time between SIGTERM and SIGKILL.
 	Grace time.Duration
@@ -28,6 +29,10 @@ type Family struct {
 	child   int // the one that Start has started, or 0 once it is reaped
 	status  syscall.WaitStatus
 	daemons []int // sessions that Await has left running
+
+	lifeline lifeline
+	group    int // of the command, from StartCommand to Release; otherwise 0
+	terminal terminalLoan
 }
 
 // pollEvery is how often processes are looked at whose end or detachment sends no signal.
@@ -38,29 +43,70 @@ func Adopt() (*Family, error) {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return nil, fmt.Errorf("cannot keep track of the processes of a command: %w", err)
 	}
-	f := &Family{Grace: 10 * time.Second, exited: make(chan os.Signal, 1)}
+	line, err := newLifeline()
+	if err != nil {
+		return nil, fmt.Errorf("cannot keep track of the processes of a command: %w", err)
+	}
+
+	f := &Family{Grace: 10 * time.Second, exited: make(chan os.Signal, 1), lifeline: line}
 	signal.Notify(f.exited, syscall.SIGCHLD)
 	return f, nil
 }
 
-// Start starts a child with this process's output and no input. If onOrphan is not 0, the child
-// gets that signal when the calling thread ends.
-func (f *Family) Start(file string, args, env []string, onOrphan syscall.Signal) error {
-	null, err := os.Open(os.DevNull)
+// StartWorker starts a child that runs commands with a Family of its own. The child stays in this
+// process group, and gets SIGTERM when the calling thread ends.
+func (f *Family) StartWorker(file string, args, env []string) error {
+	end, err := inheritable(f.lifeline.writer)
 	if err != nil {
 		return err
 	}
-	defer null.Close()
+	defer unix.Close(end)
 
-	f.child, err = syscall.ForkExec(file, args, &syscall.ProcAttr{
-		Env: env, Files: []uintptr{null.Fd(), 1, 2}, Sys: &syscall.SysProcAttr{Pdeathsig: onOrphan},
-	})
+	env = append(slices.Clone(env), fmt.Sprint(lifelineVariable, "=", end))
+	f.child, err = start(file, args, env, &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM})
 	return err
 }
 
-// Wait returns how that child has ended, or the error of ctx.
+// StartCommand starts a child in a new process group. Until Release, that group can use the
+// terminal, and is killed if this process and its supervisor are.
+func (f *Family) StartCommand(file string, args, env []string) (err error) {
+	if err := f.lifeline.openReader(); err != nil {
+		return err
+	}
+
+	f.child, err = start(file, args, env, &syscall.SysProcAttr{Setpgid: true})
+	if err == nil {
+		f.group = f.child
+		err = f.lifeline.arm(f.group)
+	}
+	if err != nil {
+		return errors.Join(err, f.End(), f.Release())
+	}
+	return nil
+}
+
+// Release lets the remaining processes of the command outlive this process.
+func (f *Family) Release() error {
+	f.reclaimTerminal()
+	f.group = 0
+	return f.lifeline.closeReader()
+}
+
+// start starts a child with this process's output and no input.
+func start(file string, args, env []string, attr *syscall.SysProcAttr) (pid int, err error) {
+	null, err := os.Open(os.DevNull)
+	if err != nil {
+		return 0, err
+	}
+	defer null.Close()
+
+	return syscall.ForkExec(file, args, &syscall.ProcAttr{Env: env, Files: []uintptr{null.Fd(), 1, 2}, Sys: attr})
+}
+
+// Wait returns how the child has ended, or the error of ctx. If the terminal has interrupted the
+// command, Wait returns only with that error.
 func (f *Family) Wait(ctx context.Context) (syscall.WaitStatus, error) {
-	for f.reap(); f.child != 0; f.reap() {
+	for f.reap(); f.child != 0 || f.terminal.hasInterrupted; f.reap() {
 		select {
 		case <-f.exited:
 		case <-ctx.Done():
@@ -132,14 +178,19 @@ func (f *Family) End() error {
 func (f *Family) reap() (more bool) {
 	for {
 		var status syscall.WaitStatus
-		pid, err := syscall.Wait4(-1, &status, syscall.WNOHANG|syscall.WALL, nil)
+		pid, err := syscall.Wait4(-1, &status, syscall.WNOHANG|syscall.WALL|syscall.WUNTRACED, nil)
 		switch {
 		case errors.Is(err, syscall.EINTR):
 		case err != nil || pid == 0:
 			return err == nil
+		case status.Stopped():
+			f.onStop(pid, status.StopSignal())
+		case pid == f.terminal.witness:
+			f.onWitnessEnd(status)
 		case pid == f.child:
 			f.child = 0
 			f.status = status
+			f.reclaimTerminal()
 		}
 	}
 }
@@ -163,7 +214,7 @@ func (f *Family) members() (found []process, err error) {
 		p, exists := readProcess(id)
 		if exists && slices.Contains(f.daemons, p.session) {
 			daemons = append(daemons, p.session)
-		} else if exists {
+		} else if exists && id != f.terminal.witness {
 			children[p.parent] = append(children[p.parent], p)
 		}
 	}

@@ -27,7 +27,7 @@ func newFamily(t *testing.T) *Family {
 	f.Grace = 0
 	t.Cleanup(func() {
 		f.daemons = nil
-		must(t, f.End())
+		must(t, errors.Join(f.End(), f.Release()))
 	})
 	return f
 }
@@ -35,7 +35,7 @@ func newFamily(t *testing.T) *Family {
 // run returns when the shell of a script has exited.
 func run(t *testing.T, f *Family, script string, env ...string) {
 	t.Helper()
-	must(t, f.Start("/bin/sh", []string{"sh", "-c", script}, append(os.Environ(), env...), 0))
+	must(t, f.StartCommand("/bin/sh", []string{"sh", "-c", script}, append(os.Environ(), env...)))
 	_, err := f.Wait(t.Context())
 	must(t, err)
 }
