@@ -25,9 +25,11 @@ type Postponer interface {
 // of [RetryAfter], and at each run of the function's schedule.
 //
 // A postponed event comes again even if its file has changed or gone, so keep what you need with
-// [Context.Copy]. Path and Time identify the event. It holds up no new event. The calls for
-// postponed events have no new events, run one at a time, and get the events of a path in their
-// order; see [Context.Resumed].
+// [Context.Copy]. Path and Time identify the event. An arrival comes with the type [Remove] if its
+// file has been deleted, and no other file has its path.
+//
+// A postponed event holds up no new event. The calls for postponed events have no new events, run
+// one at a time, and get the events of a path in their order; see [Context.Resumed].
 //
 // The call fails for good if e is not an event that HandleBatch has received. Handle has
 // [Context.Again] and [RetryAfter] instead.

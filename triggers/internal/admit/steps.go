@@ -22,9 +22,11 @@ func WasInterrupted(inv *fs.Invocation) bool {
 // judgeStep applies the rules for a step after the first.
 func (j *Judge) judgeStep(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict) error {
 	e := &v.Inv.Event
-	// The file is the function's own, and its other calls may change it. Or a batch has postponed the
-	// event, and has kept what it needs of the file.
-	if (gate.SelfCaused(v.Inv) || spec.Batch > 0) && !e.IsFolderArrival() {
+	if spec.Batch > 0 && !e.IsFolderArrival() {
+		return j.judgePostponed(ctx, t, v)
+	}
+	// The file is the function's own, and its other calls may change it.
+	if gate.SelfCaused(v.Inv) && !e.IsFolderArrival() {
 		return j.judgeObstacle(ctx, v)
 	}
 
@@ -58,6 +60,27 @@ func (j *Judge) judgeStep(ctx context.Context, t *fs.Trigger, spec *script.Spec,
 		"Check what the steps have left, such as their position. "+
 		"Then drop this event, or retry it to begin again unless the new content is done", change, e.Step))
 	return nil
+}
+
+// judgePostponed applies the rules for an event that a batch has postponed. The function has kept
+// what it needs, so the event runs whatever has become of its file. But the function must learn of
+// a deletion. A file that was moved is not deleted, nor is a file that a newer one has replaced.
+func (j *Judge) judgePostponed(ctx context.Context, t *fs.Trigger, v *Verdict) error {
+	if e := &v.Inv.Event; e.Type == fs.EventArrive {
+		a, err := j.Meta.GetAttr(ctx, e.Ino)
+		if registry.IgnoreGone(err) != nil {
+			return err
+		}
+
+		if err != nil || a.Nlink == 0 {
+			now := Verdict{Inv: v.Inv, Ready: true}
+			if err := now.Look(ctx, j.Meta, t.Owner); err != nil {
+				return err
+			}
+			v.deleted = now.File.Gone()
+		}
+	}
+	return j.judgeObstacle(ctx, v)
 }
 
 // changeOfInput says what has happened to the file or unit of a step, or returns "".

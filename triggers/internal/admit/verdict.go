@@ -65,10 +65,11 @@ type Verdict struct {
 
 	Unselected bool // it is dropped for the globs of the version
 
-	Ready  bool // its rule has `ready`
-	hidden bool // the function's owner cannot look at its path
-	File   gate.File
-	Reads  []fs.Pre // what the verdict depends on
+	Ready   bool // its rule has `ready`
+	hidden  bool // the function's owner cannot look at its path
+	deleted bool // it is a postponed arrival, whose file has been deleted since
+	File    gate.File
+	Reads   []fs.Pre // what the verdict depends on
 }
 
 func (v *Verdict) set(a action, reason string) {
@@ -91,6 +92,9 @@ func (v *Verdict) Shown() fs.Invocation {
 	inv := *v.Inv
 	if v.Ready && !v.hidden {
 		v.File.Describe(&inv.Event)
+	}
+	if v.deleted {
+		inv.Event.Type = fs.EventRemove
 	}
 	return inv
 }

@@ -93,8 +93,11 @@ const maxStepping = 10
 // Stepping returns the oldest events of a function that have asked for a further step.
 func (d *Dispatcher) Stepping(trigger string) (list []Stepping) {
 	d.mu.Lock()
-	steps := d.mu.q.Stepping(trigger)
+	steps, isBatch := d.mu.q.Stepping(trigger), d.mu.triggers[trigger].Batch > 0
 	d.mu.Unlock()
+	if isBatch { // its events are postponed, and simply wait
+		return nil
+	}
 
 	ids := slices.Sorted(maps.Keys(steps))
 	for _, id := range ids[:min(len(ids), maxStepping)] {

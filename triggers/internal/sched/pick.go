@@ -272,6 +272,7 @@ func (q *Queue) takeBack(l *lane, picked, again []fs.Invocation, now int64) {
 func (q *Queue) retry(l *lane, picked *fs.Invocation, next fs.Invocation, now int64) {
 	due := next.RetryAt
 	if next.Event.Step != picked.Event.Step {
+		next.RetryAt = 0 // as in the metadata; it would pass for a settle time
 		q.startStep(l, &next, due, now)
 	} else if next.Attempt == picked.Attempt {
 		next.RetryAt = picked.RetryAt // it holds the settle time, or identifies the batch
