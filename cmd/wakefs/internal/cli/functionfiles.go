@@ -48,6 +48,9 @@ Rejected, failed and missing files need a person. So does a function of which "s
 			}
 
 			last, err := listFiles(cmd.Context(), cmd.OutOrStdout(), admin.FilesRequest{Trigger: a[0], All: asJSON}, printer)
+			if fs.KindOf(err) == fs.KindInvalid && !asJSON {
+				err = listScheduledWork(cmd.Context(), printable(cmd.OutOrStdout()), a[0], check, err)
+			}
 			if err != nil {
 				return err
 			}
