@@ -114,40 +114,66 @@ func (w *rivalWriter) check(t *testing.T, fetched []string) {
 }
 
 // TestImporterGetsEachVersionInOrder has an importer that acts between any two requests of deliver.
+// After each step, a file may be done only if the partner has got its newest version.
 func TestImporterGetsEachVersionInOrder(t *testing.T) {
 	random := testkit.Rand(t)
 	erp := startSFTP(t)
 	n := startNode(t)
 	d := erp.install(n, "deliver", "deliver", "To=import")
+	n.ok("function", "set", "deliver", "Retry=1s")
 
 	names := []string{"a", "b"}
+	got := map[string]string{} // the server's lock guards it
 	take := func(name string) {
 		if data, err := os.ReadFile(erp.path("import/" + name)); err == nil {
-			erp.shell("rm files/import/%s; echo -n %s >> got-%[1]s", name, data)
+			got[name] += string(data)
+			if err := os.Remove(erp.path("import/" + name)); err != nil {
+				t.Error(err)
+			}
 		}
 	}
-	erp.shell("touch got-a got-b")
-	erp.interleave(func() {
+	checkDone := func(name string) {
+		newest, _ := os.ReadFile(n.path("results", name)) // it may not exist yet
+		state, err := d.stateOf(name)
+		present, _ := os.ReadFile(erp.path("import/" + name))
+		if has := got[name] + string(present); err != nil || state == "done" && !strings.Contains(has, string(newest)) {
+			t.Errorf("%s is %s with %q, and the partner has got %q: %v", name, state, newest, has, err)
+		}
+	}
+
+	// A step that uses the server begins with a login, and stands still during the check.
+	checked := 0
+	interleave := func(importer func()) {
+		erp.interleave(func() {
+			importer()
+			if checked < erp.logins {
+				checked = erp.logins
+				checkDone(names[0])
+				checkDone(names[1])
+			}
+		})
+	}
+
+	interleave(func() {
 		if random.IntN(40) == 0 {
 			take(names[random.IntN(len(names))])
 		}
 	})
 	for version := range 3 {
 		for _, name := range names {
-			n.write("results/"+name, fmt.Sprint(version))
+			d.add(name, fmt.Sprint(name, version))
 		}
-		n.ok("function", "wait")
 	}
 
-	erp.interleave(func() { // from now on, it takes each file at once
+	interleave(func() { // from now on, it takes each file at once
 		for _, name := range names {
 			take(name)
 		}
 	})
-	d.once()
+	d.awaitFiles("2 files: 2 done")
 	erp.interleave(nil)
-	if got := erp.shell("cat got-a got-b; ls -A files/import"); got != "012012" {
-		t.Errorf("the importer has got %s", got)
+	if left := erp.shell("ls -A files/import"); got["a"]+got["b"] != "a0a1a2b0b1b2" || left != "" {
+		t.Errorf("the importer has got %q, and the server still has %q", got, left)
 	}
 	d.wantProblem("")
 }

@@ -57,14 +57,18 @@ func TestDeliverToAServerThatChangesNames(t *testing.T) {
 	d := nas.install(n, "deliver", "deliver", "To=data")
 	days := []string{"friday", "saturday", "sunday"}
 	for _, day := range days {
-		n.write("results/Acme Inc./orders.csv", day)
-		n.ok("function", "wait")
+		d.add("Acme Inc./orders.csv", day)
 	}
 
+	n.ok("function", "set", "deliver", "Retry=1s")
 	for _, day := range days {
-		wantTaken(t, day, nas.path("data"), "Acme Inc./orders.csv="+day)
-		d.once()
+		n.eventually("the server has "+day, func() error {
+			_, err := os.Stat(nas.path("data/Acme Inc./orders.csv"))
+			return err
+		})
+		wantTaken(t, day, nas.path("data/Acme Inc."), "orders.csv="+day)
 	}
+	d.awaitFiles("1 file: 1 done")
 	d.wantProblem("")
 }
 
@@ -77,9 +81,9 @@ func TestRestrictedAccounts(t *testing.T) {
 	erp.deny("rename,posix-rename")
 	erp.write("import/a", "theirs")
 	n.write("results/a", "a")
-	n.ok("function", "wait")
 	d.wantProblem("set Upload=plain")
-	n.shows("function why /results/a", `the function has a problem: cannot deliver "a"`)
+	d.wantWaiting("set Upload=plain")
+	n.shows("function why /results/a", "set Upload=plain")
 	if _, stderr, code := n.run("function", "files", "deliver", "--check"); code != exitAttention {
 		t.Errorf("with an undelivered file, the check exits with %d: %s", code, stderr)
 	}
@@ -93,10 +97,9 @@ func TestRestrictedAccounts(t *testing.T) {
 
 	erp.deny("mkdir,rmdir,rename,posix-rename,remove,setstat,fsetstat,read,readdir")
 	n.ok("function", "set", "deliver", "Upload=plain", "Taken=wait")
-	for _, content := range []string{"first", "second"} {
-		n.write("results/b", content)
-		n.ok("function", "wait")
-	}
+	d.add("b", "first")
+	d.add("b", "second")
+	d.wantWaiting("the server still has a file of that name")
 	wantTaken(t, "a plain upload", imports, "b=first")
 	d.once()
 	d.wantProblem("")
@@ -123,6 +126,7 @@ func TestUpgradeOfTransfers(t *testing.T) {
 		n.write("results/a", content)
 		n.ok("function", "wait")
 	}
+	d.once() // it tries the login, which proves later that the queue is for this partner
 	erp.deny("remove")
 	f.twice()
 	m.twice()

@@ -2,10 +2,12 @@ package e2e
 
 import (
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -98,6 +100,47 @@ func (f transfer) wantWaiting(text string) {
 	})
 }
 
+// stateOf returns what `function files` says about a file of /results. Any goroutine may call it.
+func (f transfer) stateOf(name string) (state string, err error) {
+	out, err := wakefsCommand(f.t.Context(), "function", "files", f.name, "--json", "--data", f.data).Output()
+	var files []struct{ Path, State string }
+	if err == nil {
+		err = json.Unmarshal(out, &files)
+	}
+	for _, file := range files {
+		if file.Path == "/results/"+name {
+			state = file.State
+		}
+	}
+	return state, err
+}
+
+// add writes a version of a file of /results, and waits until deliver has a copy or has sent it.
+func (f transfer) add(name, content string) {
+	f.t.Helper()
+	f.write("results/"+name, content)
+	f.eventually("deliver has taken "+name, func() error {
+		if exec.Command("grep", "-rqsxF", content, f.path("state", f.name, "waiting")).Run() == nil {
+			return nil
+		}
+		if state, err := f.stateOf(name); state != "done" {
+			return fmt.Errorf("it is %s: %v", state, err)
+		}
+		return nil
+	})
+}
+
+// awaitFiles waits for a text in the output of `function files`.
+func (f transfer) awaitFiles(text string) {
+	f.t.Helper()
+	f.eventually("the files have "+text, func() error {
+		if out := f.ok("function", "files", f.name); !strings.Contains(out, text) {
+			return errors.New(out)
+		}
+		return nil
+	})
+}
+
 // takeAll removes the files below a folder, as an importer would, and returns a line for each. It
 // passes over hidden names.
 func takeAll(t *testing.T, dir string) (taken []string) {
@@ -155,6 +198,7 @@ func TestFetchCases(t *testing.T) {
 	wantTaken(t, "what has rested", inbox, "sub/会議／ä b.txt=odd")
 	f.once()
 	wantTaken(t, "the changed file", inbox, "a=changed")
+	n.shows("function files fetch", `fetched "a"`)
 
 	nas.write("archive/old", "old")
 	nas.shell("touch -d 2001-01-01 files/archive/old; rm files/archive/a")
@@ -237,19 +281,25 @@ func TestDeliverCases(t *testing.T) {
 	n.ok("function", "disable", "deliver")
 	n.script("cp -r batch mnt/results")
 	n.ok("function", "enable", "deliver")
-	n.ok("function", "wait")
+	d.awaitFiles("102 files: 100 done, 2 waiting")
 	if got, logins := len(takeAll(t, imports+"/sub")), erp.loginCount(); got != 100 || logins > 15 {
 		t.Errorf("%d files took %d logins", got, logins)
 	}
 	d.wantProblem(`cannot deliver "folder"`)
-	n.shows("function files deliver", "102 files")
+	d.wantWaiting("the server still has a file of that name")
 
-	// A held file outlasts its source.
-	n.script("rm -r mnt/results/*")
-	wantTaken(t, "what was there", imports, "taken=theirs", "folder/x=x")
+	// A held file goes out after a move, but not after its deletion.
+	erp.write("import/wrong", "theirs")
+	d.add("wrong", "for another partner")
+	n.script("mkdir mnt/archive; mv mnt/results/taken mnt/results/folder mnt/archive; rm -r mnt/results/*")
+	wantTaken(t, "what was there", imports, "taken=theirs", "folder/x=x", "wrong=theirs")
 	erp.shell("rmdir files/import/folder files/import/sub")
 	d.once()
 	wantTaken(t, "the held files", imports, "taken=mine", "folder=f")
+	n.shows("function logs deliver", `rejected "/results/wrong": it is not delivered, since it was deleted`)
+	if left := n.script("ls mnt/state/deliver/waiting"); left != "" {
+		t.Errorf("these copies are left: %s", left)
+	}
 	d.wantProblem("")
 
 	// The folder looks empty from the end of the upload on.

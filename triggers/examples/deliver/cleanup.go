@@ -1,7 +1,6 @@
 package deliver
 
 import (
-	"cmp"
 	"crypto/rand"
 	"errors"
 	"io/fs"
@@ -17,7 +16,7 @@ func (c *call) cleanUp() error {
 		err := c.remote.RemoveAll(c.at.Spent)
 		if errors.Is(err, fs.ErrPermission) {
 			c.Logf("%q stays on the server: %v", c.at.Spent, err)
-			err = c.WriteFile(noteOf(c.at.Spent), []byte(c.at.Spent))
+			err = c.WriteFile(leftoverFile(c.at.Spent), []byte(c.at.Spent))
 		}
 		if err != nil {
 			return err
@@ -25,22 +24,16 @@ func (c *call) cleanUp() error {
 	}
 	c.at.Spent = ""
 	c.at.Hidden = ".wakefs-" + rand.Text() + ".part"
-
-	// There are only any if a person has removed the progress.
-	names, err := c.namesIn(sending, 0, 0)
-	for _, name := range names {
-		err = cmp.Or(err, c.move(name, sending, queued))
-	}
-	return cmp.Or(err, c.queueLater(), c.report())
+	return nil
 }
 
-func noteOf(leftover string) string { return State + "/leftovers/" + path.Base(leftover) }
+func leftoverFile(leftover string) string { return State + "/leftovers/" + path.Base(leftover) }
 
 // leftovers returns the paths of the hidden folders that have stayed on the server.
 func (c *call) leftovers() (folders []string, err error) {
 	notes, err := c.entriesOf(State + "/leftovers")
 	for _, note := range notes {
-		folder, err := c.ReadFile(noteOf(note.Name()))
+		folder, err := c.ReadFile(leftoverFile(note.Name()))
 		if err != nil {
 			return nil, err
 		}
@@ -60,7 +53,7 @@ func (c *call) removeLeftovers() error {
 		if err != nil {
 			return err
 		}
-		if err := c.Remove(noteOf(folder)); err != nil {
+		if err := c.Remove(leftoverFile(folder)); err != nil {
 			return err
 		}
 	}

@@ -3,21 +3,24 @@
 // It needs rclone, a secret with the password, and `wakefs function allow deliver`.
 // docs/FETCHING.md has the steps and the limits.
 //
-// A file that is ready is copied into State/queued, which takes no space, and rings State/bell.
-// That wakes steps which empty the queue, and each commits:
+// The first call for a file copies it into State/waiting, which takes no space, and postpones its
+// event. The event then waits until the server has the copy. The calls for postponed events run one
+// at a time, beside those for new files, and each commits one step:
 //
 //  1. Upload a batch into a hidden folder on the server, with a witness file.
 //  2. Look for its files, rename the witness, and rename the files into To. So a file that is
 //     missing beside a renamed witness has been delivered by an earlier attempt.
 //  3. Remove the hidden folder.
+//  4. End the events of the delivered files, and postpone the others until the next scheduled run.
 //
 // With Upload=plain, step 1 only chooses files whose names are free, and step 2 uploads them.
 //
-// A file that the server does not take, or whose name is taken there, goes into State/held. It
-// holds up only its own later versions, in State/later, and is queued again on the schedule.
+// A call sends only the copies whose events it has. So a copy never goes out after its event was
+// dropped, or after the function was removed. earlier.go has the one exception, and the bell.
 //
 //wake:on ready ${In}/** !${State}/**
 //wake:on arrive ${State}/bell
+//wake:batch 500 10ms
 //wake:every "${Retry}"
 //wake:allow write ${State}
 //wake:allow read ${In}
@@ -25,18 +28,18 @@
 //wake:allow tcp ${Server}
 //wake:secret ${Password}
 //wake:budget cpu=6h wall=24h read=8TiB write=8TiB ops=10000000
-//wake:concurrency 1
+//wake:concurrency 2
 //wake:history off
 package deliver
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
 	"slices"
 	"time"
 
@@ -103,7 +106,7 @@ var (
 	//
 	//wake:param schedule
 	Retry = "1m"
-	// The folder for the queue. Each installation needs its own.
+	// The folder for the copies of waiting files. Each installation needs its own.
 	//
 	//wake:param folder
 	State = "/state/${function}"
@@ -111,13 +114,17 @@ var (
 
 // progress is the position of the steps.
 type progress struct {
-	Hidden   string    // the name of the hidden folder; each batch has its own
-	Uploaded string    // from step 1 to 2, the folder in it with the files
-	Marks    bool      // step 2 renames the witness, which release 0.8.0 did not
-	Plain    bool      // from step 1 to 2 of a plain upload
-	Spent    string    // from step 2 to 3, the path of the hidden folder
-	Retried  time.Time // the last run of the schedule
-	Checked  string    // the settings with which the schedule has tried the login
+	Hidden   string     // the name of the hidden folder; each batch has its own
+	Uploaded string     // from step 1 to 2, the folder in it with the files
+	Batch    []delivery // those files
+	Partner  string     // the partnerID of that upload
+	Marks    bool       // step 2 renames the witness, which release 0.8.0 did not
+	Spent    string     // from step 2 to 3, the path of the hidden folder
+	Tried    string     // the settingsID with which the schedule has tried the login
+
+	// Only releases 0.8.0 and 0.9.0 set these.
+	Plain   bool   // a plain upload of State/sending may have begun
+	Checked string // like Tried
 }
 
 // A call is the state of one step.
@@ -126,77 +133,135 @@ type call struct {
 	server wakerclone.Server
 	remote *wakerclone.Remote
 	at     progress
+
+	events    []wake.Event
+	decided   []bool       // by index in events: the event ends, or has got its delay
+	scheduled time.Time    // the time of the newest scheduled run among the events, if there is one
+	lines     [][]delivery // for each name, the versions that this call may send, oldest first
 }
 
-// Handle queues a file, or takes the next step.
-func Handle(ctx *wake.Context, e wake.Event) error {
-	c := &call{Context: ctx, server: wakerclone.Server{
+// HandleBatch copies new files, or takes the next step for the files that wait.
+func HandleBatch(ctx *wake.Context, events []wake.Event) error {
+	c := &call{Context: ctx, events: events, decided: make([]bool, len(events)), server: wakerclone.Server{
 		Kind: Kind, Address: Server, User: User, Secret: Password, HostKey: HostKey,
 		NoTLS: !TLS, Timeout: Timeout, Options: Options, State: State,
 	}}
-	return c.server.Run(ctx, e, func(r *wakerclone.Remote) error {
+	if !c.Resumed() {
+		return c.receive()
+	}
+
+	return c.server.RunBatch(ctx, events, func(r *wakerclone.Remote) error {
 		c.remote = r
-		if e.Type == wake.Arrive && e.Path != path.Join(State, "bell") {
-			return c.enqueue(e)
+		if err := c.step(); err != nil {
+			return err
 		}
-		return c.step(e)
+		return c.postponeUndecided()
 	})
 }
 
-// step takes the step that is due, and asks for the next.
-func (c *call) step(e wake.Event) error {
-	began := c.Now()
-	data, err := c.ReadFile(State + "/progress")
+// step takes the step that is due.
+func (c *call) step() error {
+	before, err := c.ReadFile(State + "/progress")
 	if err == nil {
-		err = json.Unmarshal(data, &c.at)
+		err = json.Unmarshal(before, &c.at)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	if err := c.formLines(); err != nil {
+		return err
+	}
 
-	before := c.at
-	settings := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, c.server, To, Temp, Upload)))
 	switch {
 	case c.at.Uploaded != "":
 		err = c.publish()
-	case c.at.Plain:
-		err = c.uploadPlainly()
 	case c.at.Spent != "" || c.at.Hidden == "":
 		err = c.cleanUp()
-	case e.Type == wake.Every && c.at.Checked != settings:
-		_, err = c.checkFolders() // so that a mistake shows before the first file
-		c.at.Checked = settings
-	case e.Type == wake.Every && !e.Time.Equal(c.at.Retried):
-		err = c.retry(e.Time, began)
 	default:
-		err = c.begin(began)
+		err = c.betweenBatches()
 	}
-	if err != nil || c.at == before {
-		return err
-	}
-
-	if data, err = json.Marshal(c.at); err != nil {
-		return err
-	}
-	return errors.Join(c.WriteFile(State+"/progress", data), c.Again())
-}
-
-// begin is step 1.
-func (c *call) begin(began time.Time) error {
-	names, err := c.nextBatch()
-	if err != nil || len(names) == 0 {
-		return err
-	}
-	folders, err := c.checkFolders()
 	if err != nil {
 		return err
 	}
 
-	if Upload == "plain" {
-		return c.chooseFreeNames(names)
+	after, err := json.Marshal(c.at)
+	if err != nil || bytes.Equal(after, before) {
+		return err
 	}
-	return c.upload(names, began, slices.Contains(folders, c.at.Hidden))
+	return c.WriteFile(State+"/progress", after)
 }
+
+// betweenBatches takes step 4 if that has work, and otherwise step 1. A scheduled run ends once all
+// files that are older have had their try.
+func (c *call) betweenBatches() error {
+	due, err := c.conclude()
+	if err != nil {
+		return err
+	}
+
+	isOlder := func(d delivery) bool { return d.event == noEvent || c.events[d.event].Time.Before(c.scheduled) }
+	switch {
+	case slices.Contains(c.decided, true):
+		return c.report()
+	case !c.scheduled.IsZero() && !slices.ContainsFunc(due, isOlder):
+		return c.endScheduledRun()
+	}
+	return c.begin(due)
+}
+
+// begin is step 1.
+func (c *call) begin(due []delivery) error {
+	began := c.Now()
+	if Upload == "plain" {
+		return c.beginPlainly(due)
+	}
+
+	folders, err := c.checkFolders()
+	if err != nil {
+		return err
+	}
+	due, err = c.holdTakenNames(due, func(d delivery) bool { return d.note.Reason != "" })
+	if err != nil || len(due) == 0 {
+		return err
+	}
+	return c.upload(firstBatch(due), began, slices.Contains(folders, c.at.Hidden))
+}
+
+// endScheduledRun does the work that belongs to no file.
+func (c *call) endScheduledRun() error {
+	if c.at.Tried != c.settingsID() { // so that a mistake shows before the first file
+		if _, err := c.checkFolders(); err != nil {
+			return err
+		}
+		c.at.Tried = c.settingsID()
+	}
+	if err := c.removeLeftovers(); err != nil {
+		return err
+	}
+
+	for i, e := range c.events {
+		c.decided[i] = isScheduledRun(e)
+	}
+	return errors.Join(c.RemoveAll(State+"/bell"), c.removeStaleNotes(), c.report())
+}
+
+// postponeUndecided keeps the other events for the next step.
+func (c *call) postponeUndecided() (err error) {
+	for i, e := range c.events {
+		if !c.decided[i] {
+			err = cmp.Or(err, c.Postpone(e, 0, ""))
+		}
+	}
+	return err
+}
+
+// settingsID changes with each setting of the connection and the upload.
+func (c *call) settingsID() string {
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, c.server, To, Temp, Upload)))
+}
+
+// partnerID changes with the place to which files go.
+func partnerID() string { return fmt.Sprintf("%q", []string{Kind, Server, User, To}) }
 
 // checkFolders returns the folders beside the hidden one, if the account may list them. It fails if
 // To or Temp is missing: rclone would create a mistyped folder, or one in place of a disk that is

@@ -1,6 +1,7 @@
 package deliver
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
@@ -20,6 +22,8 @@ type partner struct {
 	t        *testing.T
 	hidden   map[string]string // by path in lower case
 	imported []string
+	waiting  []waketest.Postponement // oldest first
+	events   int
 	commands int
 	cut      int // the command whose response is lost
 	scan     int // the command after which a scanner removes the files named a
@@ -88,21 +92,88 @@ func (p *partner) apply(cmd *wake.Cmd, name string) string {
 	return "Moved"
 }
 
-func (p *partner) add(name, content string) {
-	p.Write(In+"/"+name, content)
-	if err := Handle(p.Context, p.Arrive(In+"/"+name)); err != nil {
+// call passes events to the handler, and keeps those that still wait.
+func (p *partner) call(resumed bool, events ...wake.Event) error {
+	p.Host.Resuming, p.Host.Postponed = resumed, nil
+	if err := HandleBatch(p.Context, events); err != nil {
+		return err
+	}
+
+	for _, e := range events {
+		p.waiting = slices.DeleteFunc(p.waiting, func(w waketest.Postponement) bool { return w.Event.Time.Equal(e.Time) })
+	}
+	p.waiting = append(p.waiting, p.Host.Postponed...)
+	slices.SortFunc(p.waiting, func(a, b waketest.Postponement) int { return a.Event.Time.Compare(b.Event.Time) })
+	return nil
+}
+
+// send makes the first call for an event.
+func (p *partner) send(typ wake.EventType, name string) {
+	p.events++
+	e := p.Event(typ, name)
+	e.Time = e.Time.Add(time.Duration(p.events))
+	if err := p.call(false, e); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
-// work takes enough steps for an event, and returns how many have failed.
-func (p *partner) work(e wake.Event) (failures int) {
-	for range 20 {
-		if Handle(p.Context, e) != nil {
+func (p *partner) add(name, content string) {
+	p.Write(In+"/"+name, content)
+	p.send(wake.Arrive, In+"/"+name)
+}
+
+func (p *partner) remove(name string) {
+	if err := p.Remove(In + "/" + name); err != nil {
+		p.t.Fatal(err)
+	}
+	for i := range p.waiting {
+		if e := &p.waiting[i].Event; e.Path == In+"/"+name {
+			e.Type = wake.Remove
+		}
+	}
+}
+
+// step makes one call for the events that are due, as a node would.
+func (p *partner) step() error {
+	var due []wake.Event
+	isDelayed := map[string]bool{}
+	for _, w := range p.waiting {
+		isDelayed[w.Event.Path] = isDelayed[w.Event.Path] || w.Delay > 0
+		if !isDelayed[w.Event.Path] {
+			due = append(due, w.Event)
+		}
+	}
+	if len(due) == 0 {
+		return nil
+	}
+	return p.call(true, due...)
+}
+
+// work takes enough steps for a few files, and returns how many have failed.
+func (p *partner) work() (failures int) {
+	for range 30 {
+		if p.step() != nil {
 			failures++
 		}
 	}
 	return failures
+}
+
+// runSchedule ends all delays, and works.
+func (p *partner) runSchedule() {
+	for i := range p.waiting {
+		p.waiting[i].Delay = 0
+	}
+	p.send(wake.Every, "")
+	p.work()
+}
+
+// want checks what the importer has, and that nothing waits.
+func (p *partner) want(what string, imported ...string) {
+	p.t.Helper()
+	if !slices.Equal(p.imported, imported) || len(p.waiting) > 0 || len(p.hidden) > 0 {
+		p.t.Errorf("%s: the importer has %q, the server %q, and these wait: %v", what, p.imported, p.hidden, p.waiting)
+	}
 }
 
 func TestLostResponses(t *testing.T) {
@@ -114,12 +185,94 @@ func TestLostResponses(t *testing.T) {
 		p.add("sub/B", "B")
 		p.add("a", "newer")
 
-		failures := p.work(p.Arrive(State + "/bell"))
-		inOrder := slices.Index(p.imported, "a=older") < slices.Index(p.imported, "a=newer")
-		isAll := slices.Equal(slices.Sorted(slices.Values(p.imported)), []string{"a=newer", "a=older", "sub/B=B", "sub/b=b"})
-		if !inOrder || !isAll || len(p.hidden) > 0 || failures != 1 {
-			t.Errorf("cut %d: %d failures; the importer has %q, and the server %q", cut, failures, p.imported, p.hidden)
+		if failures := p.work(); failures != 1 {
+			t.Errorf("cut %d: %d failures", cut, failures)
 		}
+		p.want(fmt.Sprint("cut ", cut), "a=older", "sub/b=b", "sub/B=B", "a=newer")
+		for file := range p.Files() {
+			if strings.HasPrefix(file, State+"/") && file != State+"/progress" {
+				t.Errorf("cut %d: %s is left over", cut, file)
+			}
+		}
+	}
+}
+
+// A call may lack an event of the batch that is under way, and a later call may have it.
+func TestEventThatMissesACall(t *testing.T) {
+	for cut := 1; cut <= 6; cut++ {
+		p := newPartner(t)
+		p.cut = cut
+		p.add("a", "1")
+		for len(p.waiting) > 0 && p.step() == nil {
+		}
+
+		p.waiting[0].Delay = time.Hour
+		p.add("b", "2")
+		p.work()
+		p.runSchedule()
+		slices.Sort(p.imported)
+		p.want(fmt.Sprint("cut ", cut), "a=1", "b=2")
+	}
+}
+
+func TestFileIsTakenBack(t *testing.T) {
+	for steps := range 3 { // the third step renames the file
+		for how, takeBack := range map[string]func(*partner){
+			"dropped": func(p *partner) { p.waiting = nil },
+			"deleted": func(p *partner) { p.remove("a") },
+		} {
+			p := newPartner(t)
+			p.add("a", "wrong")
+			for range steps {
+				if err := p.step(); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			takeBack(p)
+			p.add("a", "right")
+			p.work()
+			p.want(fmt.Sprintf("%s after %d steps", how, steps), "a=right")
+			if isRejected := len(p.Host.Rejected) > 0; isRejected != (how == "deleted") {
+				t.Errorf("%s after %d steps: it has rejected %v", how, steps, p.Host.Rejected)
+			}
+		}
+	}
+}
+
+func TestNewInstallationSendsNothingOfTheLast(t *testing.T) {
+	p := newPartner(t)
+	p.add("a", "for the first partner")
+	if err := errors.Join(p.step(), p.step()); err != nil || len(p.hidden) == 0 {
+		t.Fatalf("the server has %q: %v", p.hidden, err)
+	}
+
+	Server, p.waiting, p.hidden = "other:445", nil, map[string]string{}
+	p.add("b", "for the second")
+	p.runSchedule()
+	p.want("the second partner", "b=for the second")
+}
+
+func TestQueueOfAnEarlierRelease(t *testing.T) {
+	p := newPartner(t)
+	for file, content := range map[string]string{"held/" + hashOf("a"): "1", "later/" + hashOf("a") + "/000000000001": "2"} {
+		p.Write(State+"/"+file, content)
+		if err := p.SetXattr(State+"/"+file, nameAttr, []byte("a")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p.runSchedule()
+	p.want("without a proof")
+	if !strings.Contains(p.Host.OwnProblems["files"], "may be for another partner") {
+		t.Errorf("the problems are %q", p.Host.OwnProblems)
+	}
+
+	p.add("a", "3")
+	p.send(wake.Arrive, State+"/bell")
+	p.work()
+	p.want("after the bell", "a=1", "a=2", "a=3")
+	if len(p.Host.OwnProblems) > 0 {
+		t.Errorf("the problems are %q", p.Host.OwnProblems)
 	}
 }
 
@@ -128,25 +281,23 @@ func TestVanishedFileIsSentAgain(t *testing.T) {
 		p := newPartner(t)
 		p.scan = scan
 		p.add("a", "1")
-		p.work(p.Arrive(State + "/bell"))
-		if !strings.Contains(p.Host.OwnProblems["files"], "vanished") {
-			t.Errorf("scan %d: the problems are %q", scan, p.Host.OwnProblems)
+		p.work()
+		if !strings.Contains(p.Host.OwnProblems["files"], "vanished") || len(p.waiting) != 1 {
+			t.Errorf("scan %d: the problems are %q, and these wait: %v", scan, p.Host.OwnProblems, p.waiting)
 		}
 
-		p.work(p.Event(wake.Every, ""))
-		if !slices.Equal(p.imported, []string{"a=1"}) || len(p.Host.OwnProblems) > 0 {
-			t.Errorf("scan %d: the importer has %q, with the problems %q", scan, p.imported, p.Host.OwnProblems)
+		p.runSchedule()
+		p.want(fmt.Sprint("scan ", scan), "a=1")
+		if len(p.Host.OwnProblems) > 0 {
+			t.Errorf("scan %d: the problems are %q", scan, p.Host.OwnProblems)
 		}
 	}
 }
 
 func TestBatchSpellsEachFolderInOneWay(t *testing.T) {
-	p := newPartner(t)
-	for _, name := range []string{"acme/a", "ACME/b", "acme./c", "other/d"} {
-		p.add(name, "1")
-	}
-	if names, err := (&call{Context: p.Context}).nextBatch(); err != nil || len(names) != 2 {
-		t.Errorf("%q, %v", names, err)
+	batch := firstBatch([]delivery{{Name: "acme/a"}, {Name: "ACME/b"}, {Name: "acme./c"}, {Name: "other/d"}})
+	if names := namesOf(batch); !slices.Equal(names, []string{"acme/a", "other/d"}) {
+		t.Errorf("the batch has %q", names)
 	}
 }
 
@@ -154,7 +305,7 @@ func TestTempOnAnotherShareIsRefused(t *testing.T) {
 	p := newPartner(t)
 	Temp = "staging"
 	p.add("a", "1")
-	p.work(p.Arrive(State + "/bell"))
+	p.work()
 	if p.commands > 0 || !strings.Contains(p.Host.OwnProblems["server"], "another share") {
 		t.Errorf("%d commands, and the problems %q", p.commands, p.Host.OwnProblems)
 	}
@@ -162,12 +313,30 @@ func TestTempOnAnotherShareIsRefused(t *testing.T) {
 
 func TestWaitingVersionsAreBounded(t *testing.T) {
 	p := newPartner(t)
-	p.add("a", "first")
-	for i := range laterFiles {
-		p.Write(laterCopy("a", i+1), "later")
+	for i := range maxVersions {
+		p.Write(fmt.Sprintf("%s/%020d", versionsOf(p.Arrive(In+"/a")), i), "it waits")
 	}
 	p.add("a", "one too many")
-	if p.Exists(laterCopy("a", laterFiles+1)) || len(p.Host.Rejected) != 1 {
+	if len(p.waiting) > 0 || len(p.Host.Rejected) != 1 {
 		t.Errorf("it has rejected %v", p.Host.Rejected)
 	}
+}
+
+func TestNewerVersionFromAnEarlierClock(t *testing.T) {
+	p := newPartner(t)
+	p.add("a", "older")
+	p.events = -10
+	p.add("a", "newer")
+
+	events := []wake.Event{p.waiting[1].Event, p.waiting[0].Event}
+	for range 20 {
+		if err := p.call(true, events...); err != nil {
+			t.Fatal(err)
+		}
+		events = events[len(events)-len(p.waiting):]
+		if len(events) == 0 {
+			break
+		}
+	}
+	p.want("both versions", "a=older", "a=newer")
 }

@@ -9,35 +9,41 @@ import (
 
 const plainAdvice = "; if the account may only upload, set Upload=plain"
 
+// anyPart is the partAttr of a copy whose name was free, and whose upload may have begun.
+const anyPart = "any"
+
+// partOf returns the partAttr of a delivery, or "".
+func (c *call) partOf(d delivery) string {
+	part, _ := c.GetXattr(d.Copy, partAttr) // without it, the upload replaces nothing
+	return string(part)
+}
+
+// beginPlainly takes step 2 of a plain upload if names are chosen, and otherwise step 1.
+func (c *call) beginPlainly(due []delivery) error {
+	chosen := slices.DeleteFunc(slices.Clone(due), func(d delivery) bool { return c.partOf(d) != anyPart })
+	if len(chosen) > 0 {
+		return c.uploadPlainly(firstBatch(chosen))
+	}
+	return c.chooseFreeNames(firstBatch(due))
+}
+
 // chooseFreeNames is step 1 of a plain upload. It commits before the upload, so that a later
 // attempt writes over its own half file, and does not wait for it.
-func (c *call) chooseFreeNames(names []string) error {
-	blocked, err := c.blockedNames(names, queued)
-	if err != nil {
+func (c *call) chooseFreeNames(batch []delivery) error {
+	if _, err := c.checkFolders(); err != nil {
 		return err
 	}
 
-	for _, name := range names {
-		if blocked[name] != "" {
-			err = c.hold(name, queued, blocked[name])
-		} else {
-			err = c.move(name, queued, sending)
-		}
-		if err != nil {
-			return err
-		}
+	free, err := c.holdTakenNames(batch, func(delivery) bool { return true })
+	for _, d := range free {
+		err = errors.Join(err, c.SetXattr(d.Copy, partAttr, []byte(anyPart)))
 	}
-	c.at.Plain = true
-	return nil
+	return err
 }
 
 // uploadPlainly is step 2 of a plain upload.
-func (c *call) uploadPlainly() error {
-	names, err := c.namesIn(sending, 0, 0)
-	if err != nil {
-		return err
-	}
-	failed, err := c.send(names, sending, To, "")
+func (c *call) uploadPlainly(batch []delivery) error {
+	failed, err := c.send(batch, To, "")
 	if err != nil {
 		return err
 	}
@@ -46,13 +52,13 @@ func (c *call) uploadPlainly() error {
 	if err != nil && !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
-	for name, part := range parts {
-		if err := c.SetXattr(copyOf(name, sending), partAttr, []byte(part.Version)); err != nil {
+	for _, d := range batch {
+		if failed[d.Name] == nil {
+			continue
+		}
+		if err := c.SetXattr(d.Copy, partAttr, []byte(parts[d.Name].Version)); err != nil {
 			return err
 		}
 	}
-
-	c.at.Plain = false
-	c.at.Hidden = "" // for step 3
-	return c.settle(names, failed)
+	return c.settle(batch, failed)
 }

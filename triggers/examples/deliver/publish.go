@@ -30,6 +30,8 @@ func (s survey) has(name string) bool {
 // markFolder is the folder into which the witness is renamed.
 func (c *call) markFolder() string { return c.at.Hidden + ".begun" }
 
+var errGone = errors.New("the hidden folder has gone from the server")
+
 func (c *call) survey(names []string) (s survey, err error) {
 	witness := c.at.Hidden
 	renamed := path.Join(c.markFolder(), witness)
@@ -40,66 +42,96 @@ func (c *call) survey(names []string) (s survey, err error) {
 
 	s.begun = s.has(renamed) || !c.at.Marks
 	if !s.has(witness) && !s.has(renamed) {
-		return s, c.uncertain(names[0], fmt.Errorf("%q has gone from the server", c.at.Uploaded))
+		return s, c.uncertain(names[0], fmt.Errorf("%w (%q)", errGone, c.at.Uploaded))
 	}
 	return s, nil
 }
 
 func (c *call) uncertain(name string, reason error) error {
-	return fmt.Errorf("%v, so it is not known whether %q was delivered; if that lasts, remove %s/progress "+
-		"in wakefs to send the batch again, or %[3]s/sending to go on without it", reason, name, State)
+	return fmt.Errorf("%w, so it is not known whether %q was delivered; if that lasts, drop the events of the files "+
+		"that the partner has, and then remove %s/progress in wakefs to send the others again", reason, name, State)
 }
 
-// publish is step 2.
+// publish is step 2. It renames only the files that this call may send. The event of another file
+// of the batch was dropped, or comes in a later call, which uploads the file again.
 func (c *call) publish() error {
-	names, err := c.namesIn(sending, 0, 0)
-	if err != nil {
-		return err
-	}
-	if len(names) == 0 {
+	batch, wanted := c.at.Batch, c.mayBeSent(c.at.Batch)
+	if len(batch) == 0 {
 		c.endBatch()
 		return nil
 	}
-	before, err := c.survey(names)
+
+	before, err := c.survey(namesOf(batch))
+	isForeign := len(wanted) == 0 && c.at.Partner != partnerID()
+	if isForeign && (errors.Is(err, errGone) || errors.Is(err, fs.ErrPermission)) {
+		c.at.Uploaded, c.at.Batch, c.at.Hidden = "", nil, "" // an earlier installation has left it
+		return nil
+	}
 	if err != nil {
 		return err
 	}
 
 	if !before.begun {
-		// This commits before the witness is renamed, after which they would count as delivered.
-		if missing := slices.DeleteFunc(slices.Clone(names), before.has); len(missing) > 0 {
-			return errors.Join(c.holdAll(missing, sending, vanished), c.Again())
-		}
-		failed, err := c.remote.Move(c.at.Uploaded, []string{c.at.Hidden}, path.Join(c.at.Uploaded, c.markFolder()), false)
-		if err != nil {
+		if mayRename, err := c.renameWitness(before, wanted); !mayRename {
 			return err
 		}
-		if reason := failed[c.at.Hidden]; reason != nil {
-			c.endBatch()
-			return c.holdAll(names, sending, reason.Error()+plainAdvice)
-		}
 	}
-
-	reasons, err := c.renameIntoPlace(names, before.begun)
+	failed, err := c.renameIntoPlace(namesOf(batch), namesOf(wanted), before.begun)
 	if err != nil {
 		return err
 	}
+
 	c.endBatch()
-	return c.settle(names, reasons)
+	return c.settle(batch, failed)
 }
 
-// renameIntoPlace returns why any file has not been delivered, now or by an earlier attempt.
-func (c *call) renameIntoPlace(names []string, isRepeated bool) (failed wakerclone.Failures, err error) {
-	if c.arrivesWhole(c.at.Uploaded) {
-		failed, err = c.remote.Move(c.at.Uploaded, names, To, Taken == "replace")
-	} else { // To has changed since the upload
-		failed = wakerclone.Failures{}
-		for _, name := range names {
+// renameWitness reports whether the files may be renamed now. Otherwise the step is over.
+func (c *call) renameWitness(s survey, wanted []delivery) (bool, error) {
+	// This commits before the witness is renamed, after which missing files would count as delivered.
+	isPresent := func(d delivery) bool { return s.has(d.Name) }
+	if missing := slices.DeleteFunc(slices.Clone(c.at.Batch), isPresent); len(missing) > 0 {
+		c.at.Batch = slices.DeleteFunc(c.at.Batch, func(d delivery) bool { return !isPresent(d) })
+		return false, c.holdAll(c.mayBeSent(missing), vanished)
+	}
+	if len(wanted) == 0 {
+		c.endBatch()
+		return false, nil
+	}
+
+	failed, err := c.remote.Move(c.at.Uploaded, []string{c.at.Hidden}, path.Join(c.at.Uploaded, c.markFolder()), false)
+	if err != nil {
+		return false, err
+	}
+	if reason := failed[c.at.Hidden]; reason != nil {
+		c.endBatch()
+		return false, c.holdAll(wanted, reason.Error()+plainAdvice)
+	}
+	return true, nil
+}
+
+// errUnwanted is the result for a file of the batch that this call has left in the hidden folder.
+var errUnwanted = errors.New("the call may not send it")
+
+// renameIntoPlace renames the wanted files. It returns why any file of the batch has not been
+// delivered, now or by an earlier attempt.
+func (c *call) renameIntoPlace(names, wanted []string, isRepeated bool) (wakerclone.Failures, error) {
+	failed := wakerclone.Failures{}
+	for _, name := range names {
+		if !slices.Contains(wanted, name) {
+			failed[name] = errUnwanted
+		} else if !c.arrivesWhole(c.at.Uploaded) { // To has changed since the upload
 			failed[name] = errors.New(otherShare)
 		}
 	}
-	if err != nil || len(failed) == 0 {
-		return nil, err
+	if c.arrivesWhole(c.at.Uploaded) {
+		unmoved, err := c.remote.Move(c.at.Uploaded, wanted, To, Taken == "replace")
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(failed, unmoved)
+	}
+	if len(failed) == 0 {
+		return nil, nil
 	}
 
 	unconfirmed := slices.Sorted(maps.Keys(failed))
@@ -114,7 +146,7 @@ func (c *call) renameIntoPlace(names []string, isRepeated bool) (failed wakerclo
 			return nil, c.uncertain(name, after.unknown[name])
 		case after.has(name) && wasPassedOver:
 			failed[name] = errors.New(nameTaken)
-		case after.has(name):
+		case after.has(name), failed[name] == errUnwanted && !isRepeated:
 		case wasPassedOver && !isRepeated:
 			failed[name] = errors.New(vanished)
 		default: // a rename has been sent, and the file has left
@@ -125,12 +157,12 @@ func (c *call) renameIntoPlace(names []string, isRepeated bool) (failed wakerclo
 }
 
 // settle holds the files that have failed, and counts the others as delivered.
-func (c *call) settle(names []string, failed wakerclone.Failures) (err error) {
-	for _, name := range names {
-		if failed[name] != nil {
-			err = c.hold(name, sending, failed[name].Error())
-		} else {
-			err = c.delivered(name)
+func (c *call) settle(batch []delivery, failed wakerclone.Failures) (err error) {
+	for _, d := range batch {
+		if failed[d.Name] == nil {
+			err = c.delivered(d)
+		} else if failed[d.Name] != errUnwanted {
+			err = c.hold(d, failed[d.Name].Error())
 		}
 		if err != nil {
 			return err
@@ -141,5 +173,5 @@ func (c *call) settle(names []string, failed wakerclone.Failures) (err error) {
 
 func (c *call) endBatch() {
 	c.at.Spent = path.Dir(c.at.Uploaded)
-	c.at.Uploaded = ""
+	c.at.Uploaded, c.at.Batch = "", nil
 }

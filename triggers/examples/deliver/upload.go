@@ -13,14 +13,13 @@ import (
 )
 
 // upload is step 1. Each attempt has a folder of its own, because an earlier one may still write.
-func (c *call) upload(names []string, began time.Time, hasAttempts bool) error {
+func (c *call) upload(batch []delivery, began time.Time, hasAttempts bool) error {
 	leftovers, err := c.leftovers()
 	if err != nil {
 		return err
 	}
 	if len(leftovers) >= maxLeftovers {
-		c.at.Hidden = "" // for step 3, which reports it
-		return c.holdAll(names, queued, "too many hidden folders are left on the server"+plainAdvice)
+		return c.holdAll(batch, "too many hidden folders are left on the server"+plainAdvice)
 	}
 
 	folder := path.Join(cmp.Or(Temp, To), c.at.Hidden, fmt.Sprint(began.UnixNano()))
@@ -29,23 +28,19 @@ func (c *call) upload(names []string, began time.Time, hasAttempts bool) error {
 			return err
 		}
 	}
-	failed, err := c.send(names, queued, folder, c.at.Hidden)
+	failed, err := c.send(batch, folder, c.at.Hidden)
 	if err != nil {
 		return err
 	}
 
-	c.at.Uploaded = folder
-	c.at.Marks = true
+	c.at.Uploaded, c.at.Partner, c.at.Marks = folder, partnerID(), true
 	if reason := failed[c.at.Hidden]; reason != nil {
-		return c.holdAll(names, queued, reason.Error()+plainAdvice)
+		return c.holdAll(batch, reason.Error()+plainAdvice)
 	}
-	for _, name := range names {
-		if failed[name] != nil {
-			err = c.hold(name, queued, failed[name].Error())
-		} else {
-			err = c.move(name, queued, sending)
-		}
-		if err != nil {
+	for _, d := range batch {
+		if failed[d.Name] == nil {
+			c.at.Batch = append(c.at.Batch, d)
+		} else if err := c.hold(d, failed[d.Name].Error()); err != nil {
 			return err
 		}
 	}
@@ -53,7 +48,7 @@ func (c *call) upload(names []string, began time.Time, hasAttempts bool) error {
 }
 
 // send uploads copies into a folder of the server, and a witness unless its name is "".
-func (c *call) send(names []string, from place, folder, witness string) (failed wakerclone.Failures, err error) {
+func (c *call) send(batch []delivery, folder, witness string) (failed wakerclone.Failures, err error) {
 	stage := State + "/stage" // rclone needs the files under their names
 	defer func() { err = cmp.Or(c.RemoveAll(stage), err) }()
 
@@ -65,11 +60,11 @@ func (c *call) send(names []string, from place, folder, witness string) (failed 
 		staged = append(staged, witness)
 	}
 	unlinked := wakerclone.Failures{}
-	for _, name := range names {
-		if err := c.Link(copyOf(name, from), path.Join(stage, name)); err != nil {
-			unlinked[name] = err
+	for _, d := range batch {
+		if err := c.Link(d.Copy, path.Join(stage, d.Name)); err != nil {
+			unlinked[d.Name] = err
 		} else {
-			staged = append(staged, name)
+			staged = append(staged, d.Name)
 		}
 	}
 

@@ -9,7 +9,8 @@
 //	//wake:concurrency 1
 //
 // Its handler passes each event to [Server.Run], which deals with a server that is down, and with
-// one that refuses the login.
+// one that refuses the login. A function with batches uses [Server.RunBatch], and may have a higher
+// concurrency.
 //
 // The package translates no names, but a server may fold their case, or list a file under another
 // name. So use [Remote.Lookup], and not a listing, to learn whether a file exists. The password is

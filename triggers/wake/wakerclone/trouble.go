@@ -1,6 +1,7 @@
 package wakerclone
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,6 +33,22 @@ func (s Server) Run(c *wake.Context, e wake.Event, step func(*Remote) error) err
 	if found, err := s.emptyProblemFiles(c); found || err != nil {
 		return errors.Join(err, c.Again())
 	}
+	return s.runStep(c, e, step, c.Again)
+}
+
+// RunBatch is Run for the events of HandleBatch, oldest first. Only one call at a time may use the
+// server, so use it for events that are [wake.Context.Resumed].
+func (s Server) RunBatch(c *wake.Context, events []wake.Event, step func(*Remote) error) error {
+	return s.runStep(c, events[0], step, func() (err error) {
+		for _, e := range events {
+			err = cmp.Or(err, c.Postpone(e, 0, ""))
+		}
+		return err
+	})
+}
+
+// runStep calls step. again keeps the call's events waiting although the call succeeds.
+func (s Server) runStep(c *wake.Context, e wake.Event, step func(*Remote) error, again func() error) error {
 	if err := s.makeState(c); err != nil {
 		return err
 	}
@@ -39,7 +56,7 @@ func (s Server) Run(c *wake.Context, e wake.Event, step func(*Remote) error) err
 	r := &Remote{c: c, server: s, age: c.Now().Sub(e.Time)}
 	err := step(r)
 	if err != nil {
-		return s.wait(c, e, err)
+		return s.wait(c, e, err, again)
 	}
 	if !r.reached {
 		return nil
@@ -56,7 +73,7 @@ func (s Server) makeState(c *wake.Context) error {
 }
 
 // wait returns the result of a call whose step has failed.
-func (s Server) wait(c *wake.Context, e wake.Event, err error) error {
+func (s Server) wait(c *wake.Context, e wake.Event, err error, again func() error) error {
 	age := c.Now().Sub(e.Time)
 	later := wake.RetryAfter(min(max(age/4, time.Second), time.Minute), err)
 
@@ -76,7 +93,7 @@ func (s Server) wait(c *wake.Context, e wake.Event, err error) error {
 		return later
 	case failure.cause == causeRefusal, failure.cause == causeLogin:
 		// Only a call that succeeds can record the failure. Its next step waits.
-		return errors.Join(s.noteFailedLogin(c, failure), c.Again())
+		return errors.Join(s.noteFailedLogin(c, failure), again())
 	}
 
 	if err := c.SetProblem(serverProblem, failure.Error()); err != nil {
