@@ -27,7 +27,7 @@ type facts struct {
 	claimErr    error          // a file that its programs write could not be locked
 	asksAgain   bool           // it has called c.Again
 	rejected    bool           // it has called c.Reject
-	misuse      error          // an error of c.Reject or c.Postpone, which the function may have ignored
+	misuse      error          // an error of c.Reject or c.Postpone, which it may have ignored
 	halfDone    error          // likewise, of an operation that has made a part of its changes
 	usedNetwork bool
 	outage      *egress.Outage // a server that was unavailable
