@@ -25,7 +25,7 @@ func (q *Queue) Why(inv *fs.Invocation, now int64, idle bool) wait.Reason {
 		return wait.Reason{Cause: wait.Settle}
 	case q.LimitedUntil(inv.Trigger, now) != 0:
 		return wait.Reason{Cause: wait.RateLimit}
-	case !q.unblocked(inv, nil):
+	case !q.unblocked(inv, nil), q.isResumed(inv) && l.isResuming():
 		return wait.Reason{Cause: wait.Order, Detail: r.Order.String()}
 	case r.Idle && !idle:
 		return wait.Reason{Cause: wait.Idle}
