@@ -3,6 +3,7 @@ package holder
 import (
 	"errors"
 	"os"
+	"os/exec"
 	"runtime"
 	"syscall"
 	"time"
@@ -24,9 +25,6 @@ type terminalLoan struct {
 	hasInterrupted bool // a signal of the terminal has been passed on, and ends this process
 }
 
-// witnessScript survives the usual `kill 0`.
-const witnessScript = `trap "" TERM; exec sleep 2147483647`
-
 // onStop continues a command that the terminal has stopped.
 func (f *Family) onStop(pid int, signal syscall.Signal) {
 	group, err := unix.Getpgid(pid)
@@ -46,11 +44,17 @@ func (f *Family) onStop(pid int, signal syscall.Signal) {
 // lendTerminal reports whether the command's group has the terminal now.
 func (f *Family) lendTerminal() bool {
 	if f.terminal.witness == 0 {
-		// Without a witness, ^C still stops the command, and a second ^C the watch.
-		attr := &syscall.SysProcAttr{Setpgid: true, Pgid: f.group}
-		f.terminal.witness, _ = start("/bin/sh", []string{"sh", "-c", witnessScript}, os.Environ(), attr)
+		f.startWitness()
 	}
 	return passTerminal(unix.Getpgrp(), f.group)
+}
+
+// startWitness uses no shell, which would catch SIGINT. If it fails, ^C reaches only the command.
+func (f *Family) startWitness() {
+	if sleep, err := exec.LookPath("sleep"); err == nil {
+		attr := &syscall.SysProcAttr{Setpgid: true, Pgid: f.group}
+		f.terminal.witness, _ = start(sleep, []string{"sleep", "2147483647"}, os.Environ(), attr)
+	}
 }
 
 // reclaimTerminal ends a loan.
@@ -79,6 +83,10 @@ func (f *Family) onWitnessEnd(status syscall.WaitStatus) {
 		f.terminal.hasInterrupted = true
 		passTerminal(f.group, unix.Getpgrp())
 		_ = syscall.Kill(0, signal) // this process may signal itself
+	case syscall.SIGTERM: // the command's `kill 0`
+		if f.child != 0 {
+			f.startWitness()
+		}
 	}
 }
 
