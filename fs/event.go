@@ -31,6 +31,9 @@ const (
 	// EventForeign is only for a Match: the trigger's own changes are not queued, so they cannot
 	// replace an event that settles.
 	EventForeign
+	// EventUnhandled is only for a Match: an arrival is not queued if a call has handled the file's
+	// content, under any name.
+	EventUnhandled
 )
 
 // EventNames are the names of the types in the order of their bits. It cannot grow: its length is

@@ -408,6 +408,9 @@ type SetTrigger struct {
 	Disabled bool
 	Refused  string
 	Dismiss  bool // instead of all that, reset TriggerStats.RejectedInARow
+	// File makes Dismiss end the alarm of the file at this path instead. Only the metadata has the
+	// outcomes of files.
+	File string
 }
 
 // DropTrigger removes a trigger; its waiting invocations are dropped, its dead letters stay.
@@ -435,6 +438,8 @@ type Ack struct {
 	// at its next step and with no failed attempt.
 	Step  uint64
 	Again bool
+	// HalfWritten says that the file, or a part of its unit, was known to be unfinished.
+	HalfWritten bool
 }
 
 // Sources is a list that is sorted by Result. An Ack points to it in order to stay comparable.

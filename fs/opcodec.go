@@ -397,8 +397,11 @@ func (o *SetTrigger) append(b []byte) []byte {
 	b = AppendUint(b, o.Source)
 	b = AppendBool(b, o.Disabled)
 	b = AppendBytes(b, o.Refused)
-	if o.Dismiss {
+	if o.Dismiss || o.File != "" {
 		b = AppendBool(b, o.Dismiss)
+	}
+	if o.File != "" {
+		b = AppendBytes(b, o.File)
 	}
 	return b
 }
@@ -409,7 +412,7 @@ func (o *SetTrigger) decode(d *Decoder) {
 	o.Disabled = d.Bool()
 	o.Refused = d.String()
 	if len(d.B) > 0 {
-		o.Dismiss = d.Bool()
+		o.Dismiss, o.File = d.Bool(), d.String()
 	}
 }
 
@@ -438,8 +441,8 @@ func (o *Ack) append(b []byte) []byte {
 	b = AppendUint(b, o.ID)
 	b = AppendUint(b, o.Attempt)
 	b = o.Report.Append(b)
-	inSteps := o.Step != 0 || o.Again
-	if o.Version != "" || o.NoUndo || o.Sources != nil || inSteps {
+	hasTail := o.Step != 0 || o.Again || o.HalfWritten
+	if o.Version != "" || o.NoUndo || o.Sources != nil || hasTail {
 		b = AppendBool(AppendBytes(b, o.Version), o.NoUndo)
 	}
 
@@ -448,12 +451,15 @@ func (o *Ack) append(b []byte) []byte {
 		for _, s := range *o.Sources {
 			b = AppendUint(AppendUint(b, s.Result), s.From)
 		}
-	} else if inSteps {
+	} else if hasTail {
 		b = AppendUint(b, uint(0))
 	}
 
-	if inSteps {
+	if hasTail {
 		b = AppendBool(AppendUint(b, o.Step), o.Again)
+	}
+	if o.HalfWritten {
+		b = AppendBool(b, o.HalfWritten)
 	}
 	return b
 }
@@ -475,7 +481,7 @@ func (o *Ack) decode(d *Decoder) {
 		return
 	}
 
-	o.Step, o.Again = d.Uint(), d.Bool()
+	o.Step, o.Again, o.HalfWritten = d.Uint(), d.Bool(), d.Bool()
 	if len(*o.Sources) == 0 {
 		o.Sources = nil
 	}

@@ -39,10 +39,21 @@ const (
 	CauseUndone  StateCause = "undone"  // skipped: a person has taken its call back
 	CauseOwn     StateCause = "own"     // skipped: the function has written it
 	CauseHidden  StateCause = "hidden"  // skipped: the function's owner cannot find it
+	CauseMoved   StateCause = "moved"   // skipped: it left the rules before its call
+	CauseRemoved StateCause = "removed" // skipped: it was deleted before a call succeeded
+
+	CauseDismissed StateCause = "dismissed" // skipped: a person has ended its alarm
 
 	CauseChanged    StateCause = "changed"    // missing or unknown: since its last call
 	CauseUnfinished StateCause = "unfinished" // missing: its writer has broken off
+	CauseTaken      StateCause = "taken"      // missing: another function moved it before its call
+
+	CauseHalfWritten StateCause = "half-written" // done: its call got an unfinished file
 )
+
+// Cause returns the cause of a missing file that is such a stray. A late file also makes the marker
+// of its folder missing.
+func (c StrayCause) Cause() StateCause { return StateCause(c) }
 
 // An Outcome is what has become of one file, or one quiet folder, at one function.
 type Outcome struct {
@@ -61,6 +72,17 @@ type Outcome struct {
 	Time    int64        // ns, in whole seconds
 	Version string       // the beginning of the function's version
 	Reason  string       // of a rejection
+	// WroteNothing says that the call changed no file. Release 0.9.0 did not record that.
+	WroteNothing bool
+	// SentTo is the path from which the call has moved a rejected file out of the rules, or "".
+	SentTo string
+
+	// Stray is the note that makes the file missing, or nil. For a marker, it is that of a late file.
+	Stray *Stray
+
+	// These relate the outcome to a path that was asked about.
+	IsHead bool // that path is another part of the unit
+	Gone   bool // the file has been deleted; Path is its last, and Attr is zero
 }
 
 // A Skip says why Requeue drops invocations whose files are to get no call.
@@ -70,6 +92,7 @@ type Skip uint8
 const (
 	SkipByPerson Skip = iota + 1
 	SkipOwnChange
+	SkipOutOfReach // the file has left its path, or the rules
 )
 
 // RejectionsToAlarm is how many files a function must reject in a row before that needs a person.

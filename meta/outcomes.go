@@ -42,3 +42,15 @@ func (n *Node) AsideOf(ctx context.Context, folder string) (list []string, err e
 	})
 	return list, err
 }
+
+// WayBack returns the moves that send a rejected file again; see state.WayBack. Further errors:
+// KindNotLeader, KindUnavailable.
+func (n *Node) WayBack(o *fs.Outcome) ([]fs.Op, error) {
+	return readAccepted(n, func(r kv.Reader) ([]fs.Op, error) { return state.WayBack(r, o) })
+}
+
+// RejectionsStand reports whether one of a trigger's last rejected files still needs a person; see
+// state.RejectionsStand. Further errors: KindNotLeader, KindUnavailable.
+func (n *Node) RejectionsStand(trigger string) (bool, error) {
+	return readAccepted(n, func(r kv.Reader) (bool, error) { return state.RejectionsStand(r, trigger) })
+}

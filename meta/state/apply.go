@@ -137,6 +137,7 @@ type txn struct {
 	events  txEvents
 	queue   txQueue
 	undo    txUndo
+	call    txCall
 	closed  bool  // this Tx closed its own session
 	climbed climb // for the rules of tokens
 
@@ -156,7 +157,7 @@ func (m *Machine) start(v *kv.Overlay, tx *fs.Tx) *txn {
 	t.v = v
 	t.tx = tx
 	t.replay = m.Replay
-	t.queue = txQueue{txContext: &t.txContext, tree: t, stats: t.queue.stats}
+	t.queue = txQueue{txContext: &t.txContext, tree: t, m: &m.triggers, stats: t.queue.stats}
 	t.events = txEvents{
 		txContext: &t.txContext, tree: t, undo: &t.undo, triggers: &m.triggers, queue: &t.queue, list: t.events.list,
 	}
@@ -246,6 +247,9 @@ func (t *txn) applyAll(res *fs.Result) error {
 		return err
 	}
 	if err := t.checkFolder(); err != nil {
+		return err
+	}
+	if err := t.findInputs(); err != nil {
 		return err
 	}
 	for i, op := range t.tx.Ops {
@@ -439,7 +443,7 @@ func (t *txn) administer(op fs.Op, r *fs.OpResult) error {
 	case *fs.PutTrigger:
 		return t.queue.putTrigger(op)
 	case *fs.SetTrigger:
-		return t.queue.setTrigger(op)
+		return t.setTrigger(op)
 	case *fs.DropTrigger:
 		return t.dropTrigger(op)
 	case *fs.Revoke:

@@ -19,6 +19,13 @@ func (t *txn) dropTrigger(op *fs.DropTrigger) error {
 	return t.events.dropMarks(op.Name)
 }
 
+func (t *txn) setTrigger(op *fs.SetTrigger) error {
+	if op.Dismiss {
+		return t.dismiss(op.Name, op.File)
+	}
+	return t.queue.setTrigger(op)
+}
+
 func (t *txn) ack(op *fs.Ack) error {
 	inv, err := t.queue.pending(op.ID, op.Attempt)
 	if err != nil {

@@ -65,9 +65,30 @@ func (c *checker) checkOutcomes() error {
 		if err := parse(k, v, list.decode); err != nil {
 			c.reportf("%v", err)
 		} else if !c.has(key1(nil, tagInode, number(k))) && c.failed == nil {
-			note(&c.strays, bytes.Clone(k))
+			kept, err := hasImages(c.r, fs.Ino(number(k)))
+			if err != nil {
+				return false, err
+			}
+			if !kept {
+				note(&c.strays, bytes.Clone(k))
+			}
 		}
 		return true, c.failed
+	})
+}
+
+// checkSent finds the records of paths whose ledger an earlier release has ended.
+func (c *checker) checkSent() error {
+	live := make(map[ledgerID]bool)
+	if err := eachStats(c.r, func(s *stats) { live[s.id] = true }); unreadable(err) {
+		return err
+	}
+
+	return scan(c.r, []byte{tagSent}, tagEnd(tagSent), false, func(k, _ []byte) (bool, error) {
+		if !live[ledgerID(number(k))] {
+			note(&c.strays, bytes.Clone(k))
+		}
+		return true, nil
 	})
 }
 

@@ -20,7 +20,11 @@ func (q *txQueue) debounceFrom(first fs.InvocationID, inv *fs.Invocation, s *sta
 		}
 		replaces := old != nil && old.RetryAt > q.tx.Time && q.supersedes(&inv.Event, &old.Event)
 		if replaces && (old.ID >= first || !q.revised()) {
-			if err := q.withdraw(old, s); err != nil {
+			takesPath := inv.Event.Type == fs.EventArrive && inv.Event.Path == old.Event.Path
+			if !takesPath {
+				err = q.noteEnd(old, s)
+			}
+			if err := orElse(err, q.withdraw(old, s)); err != nil {
 				return err
 			}
 		} else if old != nil && q.staysIndexed(old, inv) {

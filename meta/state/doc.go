@@ -24,8 +24,10 @@
 //   - units.go, mates.go, quiet.go: files with their mates, and folders that go quiet
 //   - handled.go, foldersteps.go: the notes about such a folder after and between its calls
 //   - doubtful.go, strays.go: names that may be temporary
-//   - outcomes.go, ledger.go: recording how each arrival has ended
+//   - outcomes.go, ledger.go, sentpaths.go: the records of how each arrival has ended
+//   - callends.go, otherends.go, recordsfollow.go: making those records, and keeping them true
 //   - filestates.go, filewalk.go, folderwalk.go, queueindex.go: what has become of each file
+//   - inquiry.go, rejections.go: the file that was sent to a path, and the rejected ones
 //   - folders.go, carried.go, guard.go: the events of folders that move
 //   - visible.go, closed.go: the events that a trigger's owner may see, and folders that open
 //   - service.go: sessions, ID allocation, chunk servers and placement groups

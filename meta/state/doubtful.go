@@ -61,5 +61,5 @@ func (ev *txEvents) withdrawDoubtful(w *subscriber, e *event) (moot bool, err er
 		return false, err
 	}
 	isNew := ev.tx.Time-e.n.Btime < doubtfulDelay
-	return e.typ == fs.EventRemove && isNew && w.doubts(e.typ, left, ""), ev.queue.withdraw(old, s)
+	return e.typ == fs.EventRemove && isNew && w.doubts(e.typ, left, ""), orElse(ev.queue.noteEnd(old, s), ev.queue.withdraw(old, s))
 }

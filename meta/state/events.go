@@ -281,7 +281,7 @@ func (ev *txEvents) offer(w *subscriber, e *event) error {
 	if ev.undo.undoesCallOf(w.name) { // it would do again what is being undone
 		return orElse(ev.recordWithheld(w, e, verdictUndone), ev.recordWithheldPart(w, e, verdictUndone))
 	}
-	if err := ev.offerAsPart(w, e); err != nil {
+	if err := orElse(ev.recordTaken(w, e), ev.offerAsPart(w, e)); err != nil {
 		return err
 	}
 	if w.foreign && ev.isOwn(w) {
@@ -303,6 +303,9 @@ func (ev *txEvents) offer(w *subscriber, e *event) error {
 		if e, err = ev.skipArrivals(w, e); err != nil {
 			return err
 		}
+	}
+	if handled, err := ev.skipHandled(w, e); handled || err != nil {
+		return err
 	}
 	return ev.enqueue(w, e)
 }

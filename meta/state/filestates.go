@@ -8,23 +8,29 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// This file decides the state of one file at one function; filewalk.go finds the files. The first
-// row that fits decides:
+// This file decides the state of one name of a file at one function. Every command and page gets it
+// from here; filewalk.go, folderwalk.go and inquiry.go find the files. The first row that fits decides:
 //
 //	waiting                  an arrival is queued, or the expansion of a folder above it
 //	failed                   it has a dead letter, and no later call has handled its content
+//	rejected                 a function has left it outside the rules as such, and it is still there
+//	missing                  a file has come after the call for its marker
 //	unknown                  a part of its unit may have changed under other rules
+//	skipped                  it was rejected, and a person has dismissed it or taken it out of the rules
 //	done, rejected, skipped  a record covers its content
-//	unknown                  no rule selects it, and it has changed since its record
 //	skipped                  the function's owner cannot find it
 //	waiting                  it is being written, or a schedule selects it
-//	missing                  it has an outdated record, or the ledger accounts for it
-//	unknown                  otherwise
+//	missing                  it has a record without this content, or the ledger accounts for it
+//	unknown                  a rule selects it
+//	missing                  it is a stray, or another function has moved it away before its call
+//	skipped                  a person has done so
+//	unknown                  it has changed since its record
 
 // An audited function is one whose files are judged.
 type audited struct {
 	subscriber
 	ledger
+	hasStrays bool
 }
 
 // auditedFunctions returns the live triggers that keep selects.
@@ -43,9 +49,22 @@ func auditedFunctions(r kv.Reader, keep func(*fs.Trigger) bool) (list []audited,
 		if _, err := load(r, keyString(nil, tagStats, tr.Name), s.decode); err != nil {
 			return nil, err
 		}
-		list = append(list, audited{subscriberOf(tr), s.ledger})
+		f := audited{subscriber: subscriberOf(tr), ledger: s.ledger}
+		if f.hasUnits {
+			notes, err := Strays(r, tr.Name, 1)
+			if err != nil {
+				return nil, err
+			}
+			f.hasStrays = len(notes) > 0
+		}
+		list = append(list, f)
 	}
 	return list, nil
+}
+
+// selects reports whether a rule selects a file or a quiet folder at a path.
+func (w *subscriber) selects(n *inode, path string) bool {
+	return (n.IsRegular() && w.selectsFile(path)) || (n.IsDir() && w.selectsFolder(path))
 }
 
 // selectsFile reports whether a rule for arrivals, or a schedule, selects a path.
@@ -130,15 +149,36 @@ func (j *judge) candidateOf(n *inode, path string) (c candidate, err error) {
 	if c.outcomes, err = getOutcomes(j.r, n.Ino); err != nil {
 		return c, err
 	}
-	c.events, err = j.queue.events(j.r, n.Ino)
+	c.events, err = j.eventsOf(n, path)
 	return c, err
 }
 
-// arrivals returns a function's oldest pending arrival of the file and its newest dead letter.
+// eventsOf returns the invocations of an inode, except those of its other names.
+func (j *judge) eventsOf(n *inode, path string) (kept []fs.Invocation, err error) {
+	events, err := j.queue.events(j.r, n.Ino)
+	if err != nil || !n.hasLinks() {
+		return events, err
+	}
+
+	for _, inv := range events {
+		at, ino, err := entryAt(j.r, inv.Event.Path)
+		if err != nil {
+			return nil, err
+		}
+		// A name that has gone has mostly moved with its folder, or is the file's newest.
+		mayHaveMoved := ino != n.Ino && (at.dir == 0 && baseOf(inv.Event.Path) == baseOf(path) || baseOf(path) == n.Name)
+		if inv.Event.Path == path || mayHaveMoved {
+			kept = append(kept, inv)
+		}
+	}
+	return kept, nil
+}
+
+// arrivals returns a function's oldest pending arrival among some events, and its newest dead letter.
 // Either may be nil.
-func (c *candidate) arrivals(trigger string) (pending, letter *fs.Invocation) {
-	for i := range c.events {
-		switch inv := &c.events[i]; {
+func arrivals(events []fs.Invocation, trigger string) (pending, letter *fs.Invocation) {
+	for i := range events {
+		switch inv := &events[i]; {
 		case inv.Trigger != trigger || inv.Event.Type != fs.EventArrive:
 		case inv.Dead:
 			letter = inv
@@ -149,46 +189,128 @@ func (c *candidate) arrivals(trigger string) (pending, letter *fs.Invocation) {
 	return pending, letter
 }
 
+// recordOf returns a function's entry for a file, or nil.
+func (j *judge) recordOf(f *audited, c *candidate) (last *outcome, err error) {
+	link := pathHash(0)
+	if len(c.outcomes) > 1 || (len(c.outcomes) == 1 && c.n.hasLinks()) {
+		link, err = linkOf(j.r, c.n, c.path)
+	}
+
+	last = c.outcomes.of(f.id, c.n, link)
+	if last != nil && last.verdict == verdictOpen {
+		return nil, err
+	}
+	return last, err
+}
+
 // outcomeOf returns what has become of a file. Its State is empty if the function has nothing to do
 // with the file.
 func (j *judge) outcomeOf(f *audited, in *place, c *candidate) (fs.Outcome, error) {
 	o := fs.Outcome{Trigger: f.name, Path: c.path, Attr: c.n.Attr}
-	last := c.outcomes.of(f.id)
-	if last != nil {
-		o.Call = last.call
-		o.Time = last.time * int64(time.Second)
-		o.Version = last.version
+	last, err := j.recordOf(f, c)
+	if err != nil {
+		return o, err
 	}
+	last.describeCall(&o)
 
-	selected := c.selected || (c.n.IsRegular() && f.selectsFile(c.path)) || (c.n.IsDir() && f.selectsFolder(c.path))
+	selected := c.selected || f.selects(c.n, c.path)
 	o.Outside = !selected
-	covered := last.coversContent(c.n)
-	pending, letter := c.arrivals(f.name)
+	isAside := !selected && last.isStillAside(c.path)
+	covered := last.coversContent(c.n) || (isAside && last.verdict == verdictRejected)
+	pending, letter := arrivals(c.events, f.name)
 	switch {
 	case pending != nil:
-		o.State = fs.FileWaiting
-		o.Event = pending
+		o.State, o.Event = fs.FileWaiting, pending
 	case selected && in.moved != nil && !in.moved.Dead:
-		o.State = fs.FileWaiting
-		o.Cause = fs.CauseFolder
+		o.State, o.Cause = fs.FileWaiting, fs.CauseFolder
 	case letter != nil && !(covered && last.call > letter.ID):
-		o.State = fs.FileFailed
-		o.Event = letter
-	case covered:
+		o.State, o.Event = fs.FileFailed, letter
+	case covered && selected:
 		last.describe(&o)
-		if selected && o.Time < f.rulesChanged {
-			return o, j.doubtUnit(f, c, &o)
-		}
+		err = j.judgeParts(f, c, &o)
+	case covered:
+		last.describeOutside(&o, isAside)
 	case selected && in.moved != nil:
-		o.State = fs.FileFailed
-		o.Event = in.moved
+		o.State, o.Event = fs.FileFailed, in.moved
 	case selected:
-		return o, j.judgeUnhandled(f, in, c.n, last != nil, &o)
-	case last != nil:
-		o.State = fs.FileUnknown
-		o.Cause = fs.CauseChanged
+		err = j.judgeUnhandled(f, in, c, last, &o)
+	case last == nil:
+	case last.verdict != verdictMissed:
+		o.State, o.Cause = fs.FileUnknown, fs.CauseChanged
+	case isAside && last.marks&markTaken != 0:
+		o.State, o.Cause = fs.FileMissing, fs.CauseTaken
+	default:
+		o.State, o.Cause = fs.FileSkipped, fs.CauseMoved
 	}
-	return o, nil
+
+	hasNoCall := o.State == "" || o.Cause == fs.CauseMoved
+	if err == nil && hasNoCall && f.hasStrays {
+		err = j.judgeStray(f, &o)
+	}
+	return o, err
+}
+
+// isStillAside reports whether a file is in the folder in which a function has left it. o may be
+// nil. Release 0.9.0 has not recorded that folder.
+func (o *outcome) isStillAside(path string) bool {
+	return o != nil && (o.link == 0 || o.aside == folderHash(path))
+}
+
+// describeCall sets the facts of the last arrival. o may be nil.
+func (o *outcome) describeCall(to *fs.Outcome) {
+	if o != nil {
+		to.Call, to.Time, to.Version = o.call, o.time*int64(time.Second), o.version
+		to.WroteNothing = o.marks&markWroteNothing != 0
+	}
+}
+
+// describeOutside is describe for a file that no rule selects.
+func (o *outcome) describeOutside(to *fs.Outcome, isAside bool) {
+	o.describe(to)
+	switch {
+	case to.State != fs.FileRejected:
+	case isAside:
+		to.SentTo = o.sentTo
+	default:
+		to.State, to.Cause = fs.FileSkipped, fs.CauseDismissed
+	}
+}
+
+// judgeStray makes a file missing if it has nearly woken the function.
+func (j *judge) judgeStray(f *audited, o *fs.Outcome) error {
+	stray := new(fs.Stray)
+	found, err := load(j.r, NoteKey(fs.StrayNote(f.name, o.Path)), stray.Decode)
+	if err != nil || !found {
+		return err
+	}
+
+	_, ino, err := entryAt(j.r, stray.Path)
+	if ino != 0 {
+		o.State, o.Cause, o.Stray, o.Time = fs.FileMissing, stray.Cause.Cause(), stray, stray.Time
+	}
+	return err
+}
+
+// judgeParts corrects the state of a head if no call has seen another part of its unit.
+func (j *judge) judgeParts(f *audited, c *candidate, o *fs.Outcome) error {
+	if o.State == fs.FileDone && f.needsFolder && f.hasStrays {
+		late, err := lateNotes(j.r, f.name, dirOf(c.path))
+		for i := 0; i < len(late) && err == nil; i++ {
+			var ino fs.Ino
+			if _, ino, err = entryAt(j.r, late[i].Path); ino != 0 && !f.excludes(late[i].Path) {
+				o.State, o.Cause, o.Stray = fs.FileMissing, fs.StrayLate.Cause(), &late[i].Stray
+				return nil
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	if o.Time < f.rulesChanged {
+		return j.doubtUnit(f, c, o)
+	}
+	return nil
 }
 
 // describe sets the state of a file whose content the outcome covers.
@@ -197,6 +319,10 @@ func (o *outcome) describe(to *fs.Outcome) {
 	switch {
 	case o.undone || o.verdict == verdictUndone:
 		to.Cause = fs.CauseUndone
+	case o.marks&markDismissed != 0:
+		to.Cause, to.Reason = fs.CauseDismissed, o.reason
+	case o.verdict == verdictDone && o.marks&markHalfWritten != 0:
+		to.State, to.Cause = fs.FileDone, fs.CauseHalfWritten
 	case o.verdict == verdictDone:
 		to.State = fs.FileDone
 	case o.verdict == verdictRejected:
@@ -212,8 +338,9 @@ func (o *outcome) describe(to *fs.Outcome) {
 }
 
 // judgeUnhandled sets the state of a file that a rule selects, and whose content has neither an
-// event nor a record. changed says that an earlier content has a record.
-func (j *judge) judgeUnhandled(f *audited, in *place, n *inode, changed bool, o *fs.Outcome) error {
+// event nor a record. last may be nil.
+func (j *judge) judgeUnhandled(f *audited, in *place, c *candidate, last *outcome, o *fs.Outcome) error {
+	n := c.n
 	var p parts
 	if err := j.examine(f, n, o.Path, &p); err != nil || !p.any {
 		return err
@@ -229,12 +356,12 @@ func (j *judge) judgeUnhandled(f *audited, in *place, n *inode, changed bool, o 
 	case n.IsRegular() && !f.matches(fs.EventArrive, o.Path):
 		o.State = fs.FileWaiting
 		o.Cause = fs.CauseSchedule
-	case !changed && !f.accountsFor(n):
+	case last == nil && (!f.accountsFor(n) || c.outcomes.count(f.id) >= maxRecordedLinks):
 		o.State = fs.FileUnknown
 	case p.unfinished:
 		o.State = fs.FileMissing
 		o.Cause = fs.CauseUnfinished
-	case changed:
+	case last != nil && last.verdict != verdictMissed:
 		o.State = fs.FileMissing
 		o.Cause = fs.CauseChanged
 	default:
@@ -314,7 +441,11 @@ func (j *judge) examine(f *audited, n *inode, path string, p *parts) error {
 
 // eachEntry visits the entries of a directory, in the order of their names.
 func (j *judge) eachEntry(dir fs.Ino, visit func(name string, e *entry) error) error {
-	return scan(j.r, key1(nil, tagEntry, dir), key1(nil, tagEntry, dir+1), false, func(k, v []byte) (bool, error) {
+	return j.eachEntryFrom(dir, "", visit)
+}
+
+func (j *judge) eachEntryFrom(dir fs.Ino, first string, visit func(name string, e *entry) error) error {
+	return scan(j.r, keyName(nil, tagEntry, dir, first), key1(nil, tagEntry, dir+1), false, func(k, v []byte) (bool, error) {
 		var e entry
 		if err := parse(k, v, e.decode); err != nil {
 			return false, err

@@ -10,9 +10,9 @@ import (
 
 // OutcomesOf visits the files that a trigger's rules select, depth first and in the order of their
 // names. It then visits the other files for which the trigger has a record or an event, such as
-// those that it has moved away. r must be a snapshot.
+// those that it has moved away, and its strays. r must be a snapshot.
 //
-// It keeps 8 bytes for each file, 16 for each queued event, and maxFound. Errors: KindNotFound if
+// It keeps 8 bytes for each file, 24 for each queued event, and maxFound. Errors: KindNotFound if
 // the trigger has no live version, KindInvalid if it has no rule for arrivals, and those of visit.
 func OutcomesOf(r kv.Reader, trigger string, visit func(*fs.Outcome) error) error {
 	withArrivals := false
@@ -30,7 +30,7 @@ func OutcomesOf(r kv.Reader, trigger string, visit func(*fs.Outcome) error) erro
 			"of its rules has ready, arrive or a schedule with globs; see `wakefs function logs`")
 	}
 
-	w := fileWalk{judge: judge{r, new(QueueIndex)}, f: &list[0], visit: visit}
+	w := fileWalk{judge: judge{r, new(QueueIndex)}, f: &list[0], visit: visit, linked: make(map[fs.Ino]bool)}
 	return wrapErr("files", trigger, w.run())
 }
 
@@ -40,6 +40,8 @@ type fileWalk struct {
 	f     *audited
 	visit func(*fs.Outcome) error
 	seen  []fs.Ino
+	// linked has the files with several names, once those outside the rules have been visited.
+	linked map[fs.Ino]bool
 
 	found      []foundFile
 	foundBytes int
@@ -67,7 +69,10 @@ func (w *fileWalk) run() error {
 	if err := w.visitQueued(); err != nil {
 		return err
 	}
-	return w.flush()
+	if err := w.flush(); err != nil {
+		return err
+	}
+	return w.visitStrays()
 }
 
 func (w *fileWalk) descend(parent *place, dir *inode, path string) error {
@@ -149,8 +154,8 @@ func (w *fileWalk) readFound() (map[fs.Ino]*candidate, error) {
 	return records, readEach(w.r, tagOutcome, inodes, func(ino fs.Ino, k, v []byte) error {
 		var list outcomes
 		err := parse(k, v, list.decode)
-		if own := list.of(w.f.id); own != nil && records[ino] != nil {
-			records[ino].outcomes = outcomes{*own}
+		if records[ino] != nil {
+			records[ino].outcomes = slices.DeleteFunc(list, func(o outcome) bool { return o.ledger != w.f.id })
 		}
 		return err
 	})
@@ -164,21 +169,80 @@ func (w *fileWalk) visitFound(f *foundFile, c *candidate) (err error) {
 		c.path, c.selected = f.path, true
 	case c == nil || c.n.Nlink == 0:
 		return nil
+	case c.n.hasLinks():
+		return w.visitLinks(c, true)
 	default:
 		f.in, c.selected = new(place), false
-		if c.path, err = w.pathOutside(c.n); err != nil {
+		if c.path, err = w.pathOutside(nameIn{c.n.Parent, c.n.Name}); err != nil {
 			return err
 		}
 	}
 
-	if c.events, err = w.queue.events(w.r, f.ino); err != nil {
+	if err := w.visitName(f.in, c); err != nil || !c.n.hasLinks() {
 		return err
 	}
-	o, err := w.outcomeOf(w.f, f.in, c)
-	if err != nil || o.State == "" {
+	return w.visitLinks(c, false)
+}
+
+// visitName visits a file at c.path. It leaves the strays to visitStrays.
+func (w *fileWalk) visitName(in *place, c *candidate) (err error) {
+	if c.events, err = w.eventsOf(c.n, c.path); err != nil {
+		return err
+	}
+
+	o, err := w.outcomeOf(w.f, in, c)
+	if err != nil || o.State == "" || (o.Stray != nil && o.Outside) {
 		return err
 	}
 	return w.visit(&o)
+}
+
+// visitLinks visits the names of a file that no rule selects, and that have an entry of their own.
+// With newest, it also visits the file's newest name.
+func (w *fileWalk) visitLinks(c *candidate, newest bool) error {
+	if w.linked[c.n.Ino] {
+		return nil
+	}
+	w.linked[c.n.Ino] = true
+
+	return eachLink(w.r, c.n, func(at nameIn) (err error) {
+		hasEntry := slices.ContainsFunc(c.outcomes, func(o outcome) bool { return o.link == at.link() })
+		if !hasEntry && !(newest && at == nameIn{c.n.Parent, c.n.Name}) {
+			return nil
+		}
+
+		other := candidate{n: c.n, outcomes: c.outcomes}
+		if other.path, err = w.pathOutside(at); err != nil || w.f.selects(c.n, other.path) {
+			return err
+		}
+		return w.visitName(new(place), &other)
+	})
+}
+
+// visitStrays visits the files that have nearly woken the function.
+func (w *fileWalk) visitStrays() error {
+	prefix := fs.StrayNote(w.f.name, "")
+	return scanNotesFrom(w.r, prefix, func(k, _ []byte) (bool, error) {
+		p := string(k[1+len(prefix):])
+		_, ino, err := entryAt(w.r, p)
+		if err != nil || ino == 0 {
+			return true, err
+		}
+		n, err := getInode(w.r, ino)
+		if err != nil {
+			return false, dangling(err, ino)
+		}
+		c, err := w.candidateOf(n, p)
+		if err != nil {
+			return false, err
+		}
+
+		o, err := w.outcomeOf(w.f, new(place), &c)
+		if err != nil || o.Stray == nil || !o.Outside {
+			return true, err
+		}
+		return true, w.visit(&o)
+	})
 }
 
 // unseen returns a test for the inodes that have not been reported so far.
@@ -204,7 +268,7 @@ func (w *fileWalk) visitRecorded() error {
 		}
 
 		var list outcomes
-		if err := parse(k, v, list.decode); err != nil || list.of(w.f.id) == nil {
+		if err := parse(k, v, list.decode); err != nil || list.count(w.f.id) == 0 {
 			return true, err
 		}
 		return true, w.reportOutside(ino)
@@ -228,15 +292,15 @@ func (w *fileWalk) visitQueued() error {
 // reportOutside reports an inode that no rule selects, if it still has a name.
 func (w *fileWalk) reportOutside(ino fs.Ino) error { return w.report(nil, ino, "") }
 
-// pathOutside returns the path of such an inode.
-func (w *fileWalk) pathOutside(n *inode) (path string, err error) {
-	if n.Parent != w.lastFolder {
-		if w.lastPath, err = Path(w.r, n.Parent); err != nil {
+// pathOutside returns the path of one of its names.
+func (w *fileWalk) pathOutside(at nameIn) (path string, err error) {
+	if at.dir != w.lastFolder {
+		if w.lastPath, err = Path(w.r, at.dir); err != nil {
 			return "", err
 		}
-		w.lastFolder = n.Parent
+		w.lastFolder = at.dir
 	}
-	return below(w.lastPath, n.Name), nil
+	return below(w.lastPath, at.name), nil
 }
 
 // maxGap is how many inode numbers a scan passes over, rather than to seek.

@@ -15,8 +15,17 @@ type FolderQuery struct {
 	// Reader, unless it is nil, selects only the files that it may find and read. It also leaves out
 	// that a function cannot see a file.
 	Reader *fs.Cred
-	// Heads adds the files in the same folder that need one of Names as a mate.
+	// Heads makes each of Names stand for the file that was last sent to its path, wherever that is
+	// now, and for the unit of which it is a part; see inquiry.go.
 	Heads bool
+
+	// These are for a query without Names.
+
+	Deep  bool   // it includes the subfolders, depth first
+	After string // it begins after this path, which is relative to Folder
+	// Visited, unless it is nil, gets the relative path of each entry, after its outcomes. Its error
+	// ends the query.
+	Visited func(path string) error
 }
 
 // OutcomesIn visits what each trigger has made of some files, or quiet folders. r must be a
@@ -31,7 +40,15 @@ func OutcomesIn(r kv.Reader, queue *QueueIndex, q *FolderQuery, visit func(*fs.O
 	}
 
 	w := folderWalk{judge: judge{r, queue}, q: q, functions: functions, visit: visit}
-	return wrapErr("files", q.Folder, w.run())
+	if !q.Heads || q.Names == nil {
+		return wrapErr("files", q.Folder, w.run())
+	}
+	for _, name := range q.Names {
+		if err := newInquiry(&w).run(below(q.Folder, name)); err != nil {
+			return wrapErr("files", q.Folder, err)
+		}
+	}
+	return nil
 }
 
 // A folderWalk is the state of OutcomesIn.
@@ -39,112 +56,104 @@ type folderWalk struct {
 	judge
 	q         *FolderQuery
 	functions []audited
-	places    []place // the folder, as each of them sees it
 	visit     func(*fs.Outcome) error
 }
 
-func (w *folderWalk) run() error {
-	dir, err := w.resolve()
-	if err != nil || dir == nil {
-		return err
-	}
+// A walkedFolder is a folder that the reader may enter.
+type walkedFolder struct {
+	n      *inode
+	path   string
+	places []place // as each function sees it
+}
 
-	if w.q.Names == nil {
-		if ok, err := w.mayRead(dir, MayRead); !ok {
-			return err
-		}
-		return w.eachEntry(dir.Ino, w.report)
+func (w *folderWalk) run() error {
+	dir, err := w.resolve(w.q.Folder)
+	switch {
+	case err != nil || dir == nil:
+		return err
+	case w.q.Names == nil:
+		return w.list(dir, w.q.After)
 	}
 
 	for _, name := range w.q.Names {
-		var e entry
-		found, err := load(w.r, keyName(nil, tagEntry, dir.Ino, name), e.decode)
-		if err == nil && found {
-			err = w.report(name, &e)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if !w.q.Heads {
-		return nil
-	}
-
-	w.functions, w.places = w.withMates()
-	if len(w.functions) == 0 {
-		return nil
-	}
-	return w.eachEntry(dir.Ino, w.reportHead)
-}
-
-// withMates returns the functions that need mates, and their places.
-func (w *folderWalk) withMates() (functions []audited, places []place) {
-	for i := range w.functions {
-		if len(w.functions[i].needs) > 0 {
-			functions = append(functions, w.functions[i])
-			places = append(places, w.places[i])
-		}
-	}
-	return functions, places
-}
-
-// reportHead reports an entry for each function by which it needs one of the query's names.
-func (w *folderWalk) reportHead(name string, e *entry) error {
-	for i := range w.functions {
-		f := &w.functions[i]
-		isNeeded := func(n need) bool {
-			mate := f.matePath(n, below(w.q.Folder, name))
-			return dirOf(mate) == w.q.Folder && baseOf(mate) != name && slices.Contains(w.q.Names, baseOf(mate))
-		}
-		if !slices.ContainsFunc(f.needs, isNeeded) {
-			continue
-		}
-
-		one := *w
-		one.functions = w.functions[i : i+1]
-		one.places = w.places[i : i+1]
-		if err := one.report(name, e); err != nil {
+		if err := w.reportName(dir, name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// resolve walks to the folder, and sets its places. It returns nil if the reader finds none.
-func (w *folderWalk) resolve() (*inode, error) {
-	w.places = make([]place, len(w.functions))
-	ino, path, rest := fs.RootIno, "/", strings.TrimPrefix(w.q.Folder, "/")
-	for {
-		dir, err := getInode(w.r, ino)
-		if err != nil {
-			return nil, dangling(err, ino)
-		}
-		if ok, err := w.mayRead(dir, MayExec); !ok {
-			return nil, err
-		}
-
-		for i := range w.places {
-			parent := &w.places[i]
-			if ino == fs.RootIno {
-				parent = nil
-			}
-			if w.places[i], err = w.enter(&w.functions[i], parent, dir, path); err != nil {
-				return nil, err
-			}
-		}
-		if rest == "" {
-			return dir, nil
-		}
-
-		var name string
-		name, rest, _ = strings.Cut(rest, "/")
-		var e entry
-		if found, err := load(w.r, keyName(nil, tagEntry, ino, name), e.decode); !found || e.Type != fs.ModeDir {
-			return nil, err
-		}
-		ino = e.Ino
-		path = below(path, name)
+// list reports the entries of a folder that follow a path, which is relative to that folder.
+func (w *folderWalk) list(dir *walkedFolder, after string) error {
+	if ok, err := w.mayRead(dir.n, MayRead); !ok {
+		return err
 	}
+
+	first, rest, _ := strings.Cut(after, "/")
+	return w.eachEntryFrom(dir.n.Ino, first, func(name string, e *entry) error {
+		if name != first {
+			rest = ""
+			if err := w.reportListed(dir, name, e); err != nil {
+				return err
+			}
+		}
+		if !w.q.Deep || e.Type != fs.ModeDir {
+			return nil
+		}
+
+		sub, err := w.enterFolder(dir, e.Ino, below(dir.path, name))
+		if err != nil || sub == nil {
+			return err
+		}
+		return w.list(sub, rest)
+	})
+}
+
+func (w *folderWalk) reportListed(dir *walkedFolder, name string, e *entry) error {
+	if err := w.report(dir, name, e); err != nil || w.q.Visited == nil {
+		return err
+	}
+	return w.q.Visited(strings.TrimPrefix(below(dir.path, name), below(w.q.Folder, "")))
+}
+
+// resolve walks to a folder. It returns nil if the reader finds none.
+func (w *folderWalk) resolve(folder string) (*walkedFolder, error) {
+	dir, err := w.enterFolder(nil, fs.RootIno, "/")
+	for name := range strings.SplitSeq(folder, "/") {
+		if err != nil || dir == nil || name == "" {
+			continue
+		}
+
+		var e entry
+		if found, err := load(w.r, keyName(nil, tagEntry, dir.n.Ino, name), e.decode); !found || e.Type != fs.ModeDir {
+			return nil, err
+		}
+		dir, err = w.enterFolder(dir, e.Ino, below(dir.path, name))
+	}
+	return dir, err
+}
+
+// enterFolder returns nil if the reader may not enter the folder. parent is nil for the root.
+func (w *folderWalk) enterFolder(parent *walkedFolder, ino fs.Ino, path string) (*walkedFolder, error) {
+	n, err := getInode(w.r, ino)
+	if err != nil {
+		return nil, dangling(err, ino)
+	}
+	if ok, err := w.mayRead(n, MayExec); !ok {
+		return nil, err
+	}
+
+	dir := &walkedFolder{n: n, path: path, places: make([]place, len(w.functions))}
+	for i := range dir.places {
+		var above *place
+		if parent != nil {
+			above = &parent.places[i]
+		}
+		if dir.places[i], err = w.enter(&w.functions[i], above, n, path); err != nil {
+			return nil, err
+		}
+	}
+	return dir, nil
 }
 
 func (w *folderWalk) mayRead(n *inode, mask uint32) (bool, error) {
@@ -154,7 +163,15 @@ func (w *folderWalk) mayRead(n *inode, mask uint32) (bool, error) {
 	return w.permits(w.q.Reader, n, mask)
 }
 
-func (w *folderWalk) report(name string, e *entry) error {
+func (w *folderWalk) reportName(dir *walkedFolder, name string) error {
+	var e entry
+	if found, err := load(w.r, keyName(nil, tagEntry, dir.n.Ino, name), e.decode); err != nil || !found {
+		return err
+	}
+	return w.report(dir, name, &e)
+}
+
+func (w *folderWalk) report(dir *walkedFolder, name string, e *entry) error {
 	if e.Type != fs.ModeRegular && e.Type != fs.ModeDir {
 		return nil
 	}
@@ -165,13 +182,13 @@ func (w *folderWalk) report(name string, e *entry) error {
 	if ok, err := w.mayRead(n, MayRead); !ok {
 		return err
 	}
-	c, err := w.candidateOf(n, below(w.q.Folder, name))
+	c, err := w.candidateOf(n, below(dir.path, name))
 	if err != nil {
 		return err
 	}
 
 	for i := range w.functions {
-		o, err := w.outcomeOf(&w.functions[i], &w.places[i], &c)
+		o, err := w.outcomeOf(&w.functions[i], &dir.places[i], &c)
 		isShown := o.State != "" && (w.q.Reader == nil || o.Cause != fs.CauseHidden)
 		if err == nil && isShown {
 			err = w.visit(&o)

@@ -211,10 +211,10 @@ func checkFinds(t *testing.T, txs []*fs.Tx, silent string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(found) == 0 && !strings.Contains(silent+"tqzfO", k[:1]) {
+		if len(found) == 0 && !strings.Contains(silent+"tqzfOE", k[:1]) {
 			t.Errorf("the loss of %q goes unnoticed", k)
 		}
-		if val, _, _ := v.Get([]byte(k)); len(val) > 2 && !strings.Contains(silent+"xR", k[:1]) {
+		if val, _, _ := v.Get([]byte(k)); len(val) > 2 && !strings.Contains(silent+"xRE", k[:1]) {
 			o.Reset()
 			o.Set([]byte(k), val[:len(val)-1])
 			if found, err := Check(o); err == nil && len(found) == 0 {

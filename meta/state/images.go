@@ -253,7 +253,8 @@ func (t *txn) deleteImage(m *image) error {
 	t.v.Delete(keyImage(m.key, m.died))
 	err := t.countImage(m, -1)
 	if err == nil && m.key[0] == tagInode {
-		err = t.dropRights(fs.Ino(number(m.key)))
+		ino := fs.Ino(number(m.key))
+		err = orElse(t.dropRights(ino), t.dropOutcomesOfReaped(ino))
 	}
 	return err
 }

@@ -24,6 +24,14 @@ type ledger struct {
 	rulesChanged int64
 	// aside has the last directories into which calls have moved rejected files, newest first.
 	aside [4]fs.Ino
+
+	// Release 0.9.0 drops the rest.
+
+	// series tells the valid records of sentpaths.go from those that precede a gap. 0: none is valid.
+	series fs.InvocationID
+	sent   uint64 // how many of those records were made
+	// row has the last rejected files, newest first. 0 stands for one that its call has deleted.
+	row [fs.RejectionsToAlarm]fs.Ino
 }
 
 // A ledgerID stays the same when its function is renamed.
@@ -44,13 +52,24 @@ func (s *stats) append(b []byte) []byte {
 		return b
 	}
 
-	return fs.AppendRecord(b, func(b []byte) []byte {
+	b = fs.AppendRecord(b, func(b []byte) []byte {
 		b = fs.AppendUint(b, s.id)
 		b = fs.AppendInt(b, s.since)
 		b = fs.AppendUint(b, s.floor)
 		b = fs.AppendInt(b, s.rulesChanged)
 		for i := 0; i < len(s.aside) && s.aside[i] != 0; i++ {
 			b = fs.AppendUint(b, s.aside[i])
+		}
+		return b
+	})
+	if s.series == 0 {
+		return b
+	}
+
+	return fs.AppendRecord(b, func(b []byte) []byte {
+		b = fs.AppendUint(fs.AppendUint(b, s.series), s.sent)
+		for i := range min(s.RejectedInARow, fs.RejectionsToAlarm) {
+			b = fs.AppendUint(b, s.row[i])
 		}
 		return b
 	})
@@ -67,6 +86,16 @@ func (s *stats) decode(d *fs.Decoder) {
 	s.ledger = ledger{id: ledgerID(r.Uint()), since: r.Int(), floor: fs.Ino(r.Uint()), rulesChanged: r.Int()}
 	for i := range s.aside {
 		s.aside[i] = fs.Ino(r.Uint())
+	}
+	join(d, &r)
+	if len(d.B) == 0 {
+		return
+	}
+
+	r = d.Record()
+	s.series, s.sent = fs.InvocationID(r.Uint()), r.Uint()
+	for i := range s.row {
+		s.row[i] = fs.Ino(r.Uint())
 	}
 	join(d, &r)
 }
@@ -145,10 +174,13 @@ func (q *txQueue) renewLedger(old, tr *fs.Trigger) error {
 		return err
 	}
 	if isAnothers {
+		if err := q.dropSent(s.id); err != nil {
+			return err
+		}
 		s.RejectedInARow = 0
 		q.openLedger(s)
 	}
-	if isFirst || hasGap {
+	if isFirst || hasGap || (hasOtherRules && regroups(old, tr)) {
 		q.restartLedger(s)
 	}
 	if hasOtherRules {
@@ -159,6 +191,24 @@ func (q *txQueue) renewLedger(old, tr *fs.Trigger) error {
 
 func selectsTheSame(a, b fs.Match) bool {
 	return slices.Equal(a.Globs, b.Globs) && slices.Equal(a.Not, b.Not) && slices.Equal(a.Needs, b.Needs)
+}
+
+// regroups reports whether new rules may select a file that a call has handled as a part of a unit.
+// Only the head of a unit has a record.
+func regroups(old, tr *fs.Trigger) bool {
+	globsOf := func(tr *fs.Trigger) (globs, needs []string) {
+		for _, m := range tr.On {
+			globs, needs = append(globs, m.Globs...), append(needs, m.Needs...)
+		}
+		return globs, slices.Compact(slices.Sorted(slices.Values(needs)))
+	}
+	oldGlobs, oldNeeds := globsOf(old)
+	globs, needs := globsOf(tr)
+
+	hadFolders, hasFolders := subscriberOf(old).hasFolders, subscriberOf(tr).hasFolders
+	losesGlob := slices.ContainsFunc(oldGlobs, func(g string) bool { return !slices.Contains(globs, g) })
+	return hadFolders != hasFolders || (hadFolders && losesGlob) ||
+		(len(oldNeeds) > 0 && (losesGlob || !slices.Equal(oldNeeds, needs)))
 }
 
 // hasArrivals reports whether a function has a rule whose files have states.
@@ -184,7 +234,10 @@ func (q *txQueue) handOverLedger(from, to *fs.Trigger) error {
 		return err
 	}
 
-	if s.id != 0 {
+	if s.id != 0 && s.id != next.id {
+		if err := q.dropSent(next.id); err != nil {
+			return err
+		}
 		next.ledger = s.ledger
 	}
 	hasGap := len(from.On) > 0 && leavesNoRecords(from) // else renewLedger has seen its rules
@@ -200,6 +253,7 @@ func (q *txQueue) handOverLedger(from, to *fs.Trigger) error {
 	next.Failed += s.Failed
 	next.Rejected += s.Rejected
 	next.RejectedInARow = s.RejectedInARow
+	s.ledger = ledger{} // so that it does not end with the former name
 	return nil
 }
 

@@ -25,6 +25,7 @@ type subscriber struct {
 	owner      fs.Cred
 	restricted bool // gets events only for files that owner can see
 	foreign    bool // gets no events of its own changes
+	once       bool // gets no arrival of a content that it has handled
 
 	needs       []need // those that are a head's own
 	needsFolder bool   // it needs the whole folder of a head, which is then a marker
@@ -122,6 +123,7 @@ func subscriberOf(tr *fs.Trigger) subscriber {
 		w.on = append(w.on, p)
 		w.restricted = w.restricted || on.Events&fs.EventRestricted != 0
 		w.foreign = w.foreign || on.Events&fs.EventForeign != 0
+		w.once = w.once || on.Events&fs.EventUnhandled != 0
 		w.hasFolders = w.hasFolders || len(p.folders) > 0
 		w.hasUnits = w.hasUnits || len(p.folders)+len(p.guessed)+len(on.Needs) > 0
 		w.hasDoubts = w.hasDoubts || len(p.doubtful) > 0

@@ -8,6 +8,7 @@ import (
 	"github.com/bmatcuk/doublestar/v4"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
 )
 
 // This file finds the head that a file is a mate of. It inverts fs.Match.Needs: the mate's name
@@ -257,20 +258,32 @@ func (ev *txEvents) headsIn(w *subscriber, dir string, beginnings []string) (hea
 		return nil, err
 	}
 
+	names, err := filesBeginning(ev.v, folder.Ino, beginnings)
+	for _, name := range names {
+		if p := below(dir, name); w.matches(fs.EventReady, p) {
+			heads = append(heads, p)
+		}
+	}
+	return heads, err
+}
+
+// filesBeginning returns the names of the regular files in a directory that have one of the
+// beginnings, each once.
+func filesBeginning(r kv.Reader, dir fs.Ino, beginnings []string) (names []string, err error) {
 	for _, beginning := range beginnings {
 		text, whole := strings.CutSuffix(beginning, "/")
-		from := keyName(nil, tagEntry, folder.Ino, text)
+		from := keyName(nil, tagEntry, dir, text)
 		left := maxCandidates
-		err := scan(ev.v, from, key1(nil, tagEntry, folder.Ino+1), false, func(k, v []byte) (bool, error) {
+		err := scan(r, from, key1(nil, tagEntry, dir+1), false, func(k, v []byte) (bool, error) {
 			if !bytes.HasPrefix(k, from) || whole && len(k) > len(from) {
 				return false, nil
 			}
 
 			var e entry
 			err := parse(k, v, e.decode)
-			p := below(dir, string(k[len(from)-len(text):]))
-			if e.Type == fs.ModeRegular && w.matches(fs.EventReady, p) && !slices.Contains(heads, p) {
-				heads = append(heads, p)
+			name := string(k[len(from)-len(text):])
+			if e.Type == fs.ModeRegular && !slices.Contains(names, name) {
+				names = append(names, name)
 			}
 			left--
 			return left > 0, err
@@ -279,7 +292,18 @@ func (ev *txEvents) headsIn(w *subscriber, dir string, beginnings []string) (hea
 			return nil, err
 		}
 	}
-	return heads, nil
+	return names, nil
+}
+
+// markerNames returns the patterns for the names of markers, and how those names begin.
+func (w *subscriber) markerNames() (patterns, beginnings []string) {
+	for g := range w.readyGlobs {
+		names, _ := g.nameParts()
+		for _, name := range names {
+			patterns, beginnings = append(patterns, name), append(beginnings, literalPrefix(name))
+		}
+	}
+	return patterns, beginnings
 }
 
 // postponeMarkers restarts the settle time of the markers above a file, if their calls are still to
@@ -289,14 +313,7 @@ func (ev *txEvents) postponeMarkers(w *subscriber, p string) error {
 		return nil
 	}
 
-	var beginnings []string
-	for g := range w.readyGlobs {
-		names, _ := g.nameParts()
-		for _, name := range names {
-			beginnings = append(beginnings, literalPrefix(name))
-		}
-	}
-
+	_, beginnings := w.markerNames()
 	for _, dir := range w.headFoldersAbove(p) {
 		markers, err := ev.headsIn(w, dir, beginnings)
 		if err != nil {

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"hash/fnv"
 	"slices"
 	"strings"
 	"time"
@@ -9,16 +10,17 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// When an arrival ends for good and its file still exists, the same Tx records how. filestates.go
+// When an arrival ends for good, the same Tx records how (callends.go, otherends.go). filestates.go
 // compares these records with the rules.
 //
-// An inode has one key, with an entry for each ledger (ledger.go). So the record follows the file
-// through moves, and goes with it. A field of the inode or an xattr would cause before-images, and
-// earlier releases would drop the first and list the second. Writing a record changes no version,
-// causes no event and adds no precondition, so it cannot make a call conflict.
+// An inode has one key, with an entry for each ledger (ledger.go), and for each of its hard links.
+// So the record follows the file through moves and into the trash. A field of the inode or an xattr
+// would cause before-images, and earlier releases would drop the first and list the second. Writing
+// a record changes no version, causes no event and adds no precondition, so it cannot make a call
+// conflict.
 //
-// An arrival that the product drops as obsolete records nothing. If that was wrong, its file shows
-// as missing.
+// An arrival that a later one supersedes records nothing. If that was wrong, its file shows as
+// missing.
 
 // A verdict is how an arrival has ended. The values are stored.
 type verdict uint8
@@ -29,6 +31,8 @@ const (
 	verdictDropped // by a person
 	verdictOwn     // the function has made the change
 	verdictUndone  // an undo of one of its calls has
+	verdictMissed  // the arrival has ended, and no call has seen the file
+	verdictOpen    // the arrival, if there is one, has yet to end; only the move is recorded
 )
 
 // An outcome is how a file's last arrival at one function has ended.
@@ -41,6 +45,69 @@ type outcome struct {
 	version string // the beginning of the function's
 	reason  string // of a rejection
 	undone  bool   // the call has been taken back
+
+	// Release 0.9.0 drops the rest.
+
+	link   pathHash // the name that it is about; 0 stands for all
+	marks  marks
+	aside  pathHash // the folder outside the rules in which a function has left the file, or 0
+	sentTo string   // the path from which its call has moved a rejected file there
+}
+
+// marks are further facts about an outcome. The values are stored.
+type marks uint8
+
+const (
+	markDismissed    marks = 1 << iota // by a person
+	markTaken                          // it was another function that has left the file aside
+	markWroteNothing                   // the call has changed no file
+	markHalfWritten                    // see fs.Ack.HalfWritten
+)
+
+// A pathHash tells one name or folder from the few others that a file has had. It is never 0.
+type pathHash uint32
+
+func hashOf(dir fs.Ino, text string) pathHash {
+	h := fnv.New32a()
+	h.Write(keyName(nil, 0, dir, text))
+	return pathHash(max(1, h.Sum32()>>4)) // four bytes in a record
+}
+
+// link identifies a name, wherever its directory moves.
+func (at nameIn) link() pathHash { return hashOf(at.dir, at.name) }
+
+// folderHash identifies the folder of a path.
+func folderHash(p string) pathHash { return hashOf(0, dirOf(p)) }
+
+func (n *inode) hasLinks() bool { return n.Nlink > 1 && !n.IsDir() }
+
+// linkOf returns the link of n at a path, or its newest one if it no longer has that path.
+func linkOf(r kv.Reader, n *inode, p string) (pathHash, error) {
+	if n.hasLinks() {
+		if at, ino, err := entryAt(r, p); ino == n.Ino || err != nil {
+			return at.link(), err
+		}
+	}
+	return nameIn{n.Parent, n.Name}.link(), nil
+}
+
+// entryAt returns the inode at a path, or 0. at is zero if the folder does not exist either.
+func entryAt(r kv.Reader, p string) (at nameIn, ino fs.Ino, err error) {
+	e := entry{Ino: fs.RootIno, Type: fs.ModeDir}
+	for name := range strings.SplitSeq(strings.TrimPrefix(p, "/"), "/") {
+		if e.Type != fs.ModeDir {
+			return nameIn{}, 0, nil
+		}
+
+		at, e = nameIn{e.Ino, name}, entry{}
+		if p == "/" {
+			return at, fs.RootIno, nil
+		}
+		if _, err := load(r, keyName(nil, tagEntry, at.dir, name), e.decode); err != nil {
+			return nameIn{}, 0, err
+		}
+	}
+	return at, e.Ino, nil
 }
 
 // The limits of an outcome's texts, in bytes.
@@ -49,25 +116,40 @@ const (
 	versionInBrief = 8
 )
 
+func (o *outcome) append(b []byte) []byte {
+	return fs.AppendRecord(b, func(b []byte) []byte {
+		b = fs.AppendUint(b, o.ledger)
+		b = fs.AppendUint(b, o.call)
+		b = fs.AppendUint(b, o.covers)
+		b = fs.AppendInt(b, o.time)
+		b = fs.AppendBytes(b, o.version)
+		b = fs.AppendUint(b, o.verdict)
+		b = fs.AppendBytes(b, o.reason)
+		b = fs.AppendBool(b, o.undone)
+		b = fs.AppendUint(b, o.link)
+		b = fs.AppendUint(b, o.marks)
+		if o.aside == 0 {
+			return b
+		}
+		return fs.AppendBytes(fs.AppendUint(b, o.aside), o.sentTo)
+	})
+}
+
+func (o *outcome) decode(d *fs.Decoder) {
+	r := d.Record()
+	*o = outcome{
+		ledger: ledgerID(r.Uint()), call: fs.InvocationID(r.Uint()), covers: fs.Version(r.Uint()), time: r.Int(),
+		version: r.String(), verdict: verdict(r.Uint()), reason: r.String(), undone: r.Bool(),
+		link: pathHash(r.Uint()), marks: marks(r.Uint()), aside: pathHash(r.Uint()), sentTo: r.String(),
+	}
+	join(d, &r)
+}
+
 type outcomes []outcome
 
 func (l outcomes) append(b []byte) []byte {
 	for i := range l {
-		o := &l[i]
-		b = fs.AppendRecord(b, func(b []byte) []byte {
-			b = fs.AppendUint(b, o.ledger)
-			b = fs.AppendUint(b, o.call)
-			b = fs.AppendUint(b, o.covers)
-			b = fs.AppendInt(b, o.time)
-			b = fs.AppendBytes(b, o.version)
-			if o.verdict == verdictDone && !o.undone {
-				return b
-			}
-
-			b = fs.AppendUint(b, o.verdict)
-			b = fs.AppendBytes(b, o.reason)
-			return fs.AppendBool(b, o.undone)
-		})
+		b = l[i].append(b)
 	}
 	return b
 }
@@ -75,28 +157,47 @@ func (l outcomes) append(b []byte) []byte {
 func (l *outcomes) decode(d *fs.Decoder) {
 	*l = nil
 	for len(d.B) > 0 && d.Err == nil {
-		r := d.Record()
-		*l = append(*l, outcome{
-			ledger: ledgerID(r.Uint()), call: fs.InvocationID(r.Uint()), covers: fs.Version(r.Uint()), time: r.Int(),
-			version: r.String(), verdict: verdict(r.Uint()), reason: r.String(), undone: r.Bool(),
-		})
-		join(d, &r)
+		*l = append(*l, outcome{})
+		(*l)[len(*l)-1].decode(d)
 	}
 }
 
-// of returns the entry of a ledger, or nil.
-func (l outcomes) of(id ledgerID) *outcome {
-	if i := slices.IndexFunc(l, func(o outcome) bool { return o.ledger == id }); i >= 0 {
-		return &l[i]
+// of returns the entry of a ledger for one link of n, or nil. A file with one name has the entry of
+// its former name.
+func (l outcomes) of(id ledgerID, n *inode, link pathHash) (found *outcome) {
+	for i := range l {
+		switch o := &l[i]; {
+		case o.ledger != id:
+		case o.link == link:
+			return o
+		case (o.link == 0 || !n.hasLinks()) && (found == nil || o.call > found.call):
+			found = o
+		}
 	}
-	return nil
+	return found
+}
+
+// count returns how many entries a ledger has.
+func (l outcomes) count(id ledgerID) (n int) {
+	for i := range l {
+		if l[i].ledger == id {
+			n++
+		}
+	}
+	return n
 }
 
 // coversContent reports whether an outcome, which may be nil, is about an inode as it is now. A
 // folder has no content of its own.
 func (o *outcome) coversContent(n *inode) bool {
-	return o != nil && (n.IsDir() || n.DataVersion <= o.covers)
+	if o == nil || o.verdict == verdictMissed || o.verdict == verdictOpen {
+		return false
+	}
+	return n.IsDir() || n.DataVersion <= o.covers
 }
+
+// isMovedByItsCall reports whether the function itself has left the file outside its rules.
+func (o *outcome) isMovedByItsCall() bool { return o != nil && o.aside != 0 && o.marks&markTaken == 0 }
 
 func getOutcomes(r kv.Reader, ino fs.Ino) (list outcomes, err error) {
 	_, err = load(r, key1(nil, tagOutcome, ino), list.decode)
@@ -107,12 +208,36 @@ func (t *txContext) putOutcomes(ino fs.Ino, list outcomes) {
 	t.set(key1(t.key[:0], tagOutcome, ino), list.append(t.buf[:0]))
 }
 
-// pruneFrom is the length at which a list loses the entries of ledgers that have ended.
-const pruneFrom = 8
+const (
+	// pruneFrom is the length at which a list loses the entries of ledgers and links that have ended.
+	pruneFrom = 8
+	// maxRecordedLinks bounds the entries of one ledger. The further names of a file are unknown.
+	maxRecordedLinks = 64
+)
 
-// record stores how an arrival of n, which may be nil, has ended at a function.
-func (q *txQueue) record(trigger string, n *inode, next outcome) error {
-	if n == nil || n.Nlink == 0 {
+// outcomeAt returns a function's entry for n at a path, or nil.
+func (q *txQueue) outcomeAt(s *stats, n *inode, p string) (*outcome, error) {
+	if n == nil {
+		return nil, nil
+	}
+
+	list, err := getOutcomes(q.v, n.Ino)
+	if err != nil || len(list) == 0 {
+		return nil, err
+	}
+	link, err := linkOf(q.v, n, p)
+	return list.of(s.id, n, link), err
+}
+
+// record stores how an arrival of n, which may be nil, has ended at a function. p is its path.
+func (q *txQueue) record(trigger string, n *inode, p string, next outcome) error {
+	next.time = q.tx.Time / int64(time.Second)
+	return q.amend(trigger, n, p, func(o *outcome) { o.update(&next) })
+}
+
+// amend changes a function's entry for n, which may be nil, at a path. A new entry is open.
+func (q *txQueue) amend(trigger string, n *inode, p string, change func(*outcome)) error {
+	if n == nil {
 		return nil
 	}
 	s, err := q.ledgerFor(trigger)
@@ -123,30 +248,62 @@ func (q *txQueue) record(trigger string, n *inode, next outcome) error {
 	if err != nil {
 		return err
 	}
-
-	next.ledger = s.id
-	next.time = q.tx.Time / int64(time.Second)
-	if last := list.of(s.id); last != nil {
-		last.update(&next)
-		q.putOutcomes(n.Ino, list)
-		return nil
+	link, err := linkOf(q.v, n, p)
+	if err != nil {
+		return err
 	}
 
+	o := outcome{verdict: verdictOpen}
+	if last := list.of(s.id, n, link); last != nil {
+		o = *last
+	}
+	change(&o)
+	o.ledger, o.link = s.id, link
+
+	list = slices.DeleteFunc(list, func(x outcome) bool { return x.ledger == s.id && (x.link == link || !n.hasLinks()) })
 	if len(list) >= pruneFrom {
-		live, err := q.liveLedgers()
-		if err != nil {
+		if list, err = q.prune(list, n); err != nil {
 			return err
 		}
-		list = slices.DeleteFunc(list, func(o outcome) bool { return !slices.Contains(live, o.ledger) })
 	}
-	q.putOutcomes(n.Ino, append(list, next))
+	if list.count(s.id) < maxRecordedLinks {
+		q.putOutcomes(n.Ino, append(list, o))
+	}
 	return nil
+}
+
+// prune removes the entries of ledgers that have ended, and of names that n has lost.
+func (q *txQueue) prune(list outcomes, n *inode) (outcomes, error) {
+	live, err := q.liveLedgers()
+	if err != nil {
+		return nil, err
+	}
+
+	links := map[pathHash]bool{0: true}
+	err = eachLink(q.v, n, func(at nameIn) error {
+		links[at.link()] = true
+		return nil
+	})
+	return slices.DeleteFunc(list, func(o outcome) bool {
+		return !slices.Contains(live, o.ledger) || (n.hasLinks() && !links[o.link])
+	}), err
+}
+
+// eachLink visits the names that get the events of a file with several.
+func eachLink(r kv.Reader, n *inode, visit func(nameIn) error) error {
+	keys, err := firstKeys(r, key1(nil, tagBack, n.Ino), key1(nil, tagBack, n.Ino+1), maxEventLinks)
+	for i := 0; i < len(keys) && err == nil; i++ {
+		err = visit(nameOfBack(keys[i]))
+	}
+	return err
 }
 
 // update applies the end of a further arrival.
 func (o *outcome) update(next *outcome) {
 	covers := max(o.covers, next.covers)
 	switch {
+	case o.verdict == verdictOpen || o.verdict == verdictMissed:
+		*o = *next
 	case next.verdict == verdictOwn: // a function's change to its input does not hide its verdict
 		o.time = next.time
 	case next.verdict == verdictUndone:
@@ -164,17 +321,17 @@ func (q *txQueue) repeated(s *stats, e *fs.Event, n *inode) (*outcome, error) {
 		return nil, nil
 	}
 
-	list, err := getOutcomes(q.v, n.Ino)
-	if last := list.of(s.id); last.coversContent(n) {
+	last, err := q.outcomeAt(s, n, e.Path)
+	if last.coversContent(n) {
 		return last, nil
 	}
 	return nil, err
 }
 
 // isHandled implements fs.Enqueue.UnlessFrom for the file or folder of an arrival, which may be
-// nil. The record of a file with several links does not say under which name it was handled.
+// nil.
 func (q *txQueue) isHandled(op *fs.Enqueue, n *inode) (bool, error) {
-	if op.UnlessFrom == 0 || n == nil || (n.IsRegular() && n.Nlink != 1) {
+	if op.UnlessFrom == 0 || op.Event.Type != fs.EventArrive {
 		return false, nil
 	}
 
@@ -182,215 +339,7 @@ func (q *txQueue) isHandled(op *fs.Enqueue, n *inode) (bool, error) {
 	if err != nil || s == nil {
 		return false, err
 	}
-	list, err := getOutcomes(q.v, n.Ino)
-	last := list.of(s.id)
-	return last.coversContent(n) && last.call >= op.UnlessFrom && !last.undone && q.revised(), err
-}
-
-// recordAck records the last call of an invocation, and counts a rejection.
-func (t *txn) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
-	q, e := &t.queue, &inv.Event
-	reason, err := q.rejection(op, inv)
-	if err != nil {
-		return err
-	}
-	if e.Type != fs.EventArrive {
-		return q.countRejection(s, e, nil, reason != "")
-	}
-
-	n, err := t.handledFile(e)
-	if err != nil {
-		return err
-	}
-	if err := q.countRejection(s, e, n, reason != ""); err != nil || n == nil {
-		return err
-	}
-
-	o := outcome{call: inv.ID, covers: q.coveredBy(e, n), version: op.Version[:min(len(op.Version), versionInBrief)]}
-	if reason != "" {
-		o.verdict = verdictRejected
-		o.reason = strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")
-	}
-	if err := q.record(inv.Trigger, n, o); err != nil || reason == "" || s.id == 0 {
-		return err
-	}
-
-	now, err := t.path(n)
-	if now != "" && dirOf(now) != dirOf(e.Path) {
-		s.noteAside(n.Parent)
-	}
-	return err
-}
-
-// handledFile returns the file of an arrival, or the one by which its call has replaced it, as
-// sed -i does. It returns nil if there is neither.
-func (t *txn) handledFile(e *fs.Event) (*inode, error) {
-	n, err := t.queue.fileOf(e)
-	if err != nil || n == nil || n.Nlink > 0 {
-		return n, err
-	}
-
-	next, _, err := t.events.find(e.Path)
-	if err != nil || next == nil || !next.made {
-		return nil, err
-	}
-	return next, nil
-}
-
-// coveredBy returns the version of a file that the call for an event has handled. That is the
-// event's, unless the call has read or written the present content. Anything else would hide a
-// write during the call.
-func (q *txQueue) coveredBy(e *fs.Event, n *inode) fs.Version {
-	if n.Ino != e.Ino {
-		return n.DataVersion
-	}
-	if n.DataVersion <= e.Version {
-		return e.Version
-	}
-
-	if q.read == nil {
-		q.read = make(map[fs.Ino]bool)
-		for i := range q.tx.Pre {
-			if p := &q.tx.Pre[i]; p.Kind != fs.PreEntry {
-				q.read[p.Ino] = true
-			}
-		}
-	}
-	if n.data || q.read[n.Ino] {
-		return n.DataVersion
-	}
-	return e.Version
-}
-
-// rejection returns why a call has rejected its file, or "". A node of release 0.8.0 does not say
-// so when it makes the call for a failure.
-func (q *txQueue) rejection(op *fs.Ack, inv *fs.Invocation) (string, error) {
-	if op.Report.Error != "" || !inv.GivenUp() {
-		return op.Report.Error, nil
-	}
-
-	tr, err := q.trigger(inv.Trigger)
-	if err != nil || tr == nil || tr.Deployed > inv.RetryAt { // a later version may have tried again
-		return "", err
-	}
-	return fs.NotProcessed, nil
-}
-
-// countRejection updates a function's counters after the call for an event of n, which may be nil.
-// Only a call for a file's content ends a row of rejections, and one upload counts once in it.
-func (q *txQueue) countRejection(s *stats, e *fs.Event, n *inode, rejected bool) error {
-	isForContent := e.Type&(fs.EventArrive|fs.EventClose|fs.EventCreate) != 0
-	if !rejected && isForContent && s.RejectedInARow > 0 && q.revised() {
-		s.RejectedInARow = 0
-	}
-	if !rejected || !q.revised() {
-		return nil
-	}
-
-	last, err := q.repeated(s, e, n)
-	if last == nil || last.verdict != verdictRejected {
-		s.RejectedInARow++
-	}
-	s.Rejected++
-	return err
-}
-
-// dismiss implements fs.SetTrigger.Dismiss.
-func (q *txQueue) dismiss(trigger string) error {
-	s, err := q.stat(trigger)
-	if err != nil || s == nil {
-		return orElse(err, fs.E("", fs.KindNotFound, "trigger "+trigger, nil))
-	}
-
-	if q.revised() {
-		s.RejectedInARow = 0
-	}
-	return nil
-}
-
-// recordSkip implements fs.Requeue.Skip for one invocation.
-func (q *txQueue) recordSkip(why fs.Skip, inv *fs.Invocation, s *stats) error {
-	if why == 0 || inv.Event.Type != fs.EventArrive {
-		return nil
-	}
-	n, err := q.fileOf(&inv.Event)
-	if err != nil {
-		return err
-	}
-	if last, err := q.repeated(s, &inv.Event, n); err != nil || last != nil {
-		return err
-	}
-
-	o := outcome{verdict: verdictDropped, covers: inv.Event.Version}
-	if why == fs.SkipOwnChange {
-		o.verdict = verdictOwn
-	}
-	return q.record(inv.Trigger, n, o)
-}
-
-// recordWithheld records an arrival that a function is spared on purpose, if it has a rule for it.
-func (ev *txEvents) recordWithheld(w *subscriber, e *event, why verdict) error {
-	if e.typ != fs.EventArrive || !w.matches(fs.EventArrive, e.path) {
-		return nil
-	}
-	return ev.queue.record(w.name, e.n, outcome{verdict: why, covers: e.n.DataVersion})
-}
-
-// recordWithheldPart is like recordWithheld, for the quiet folder of which the file is a part.
-func (ev *txEvents) recordWithheldPart(w *subscriber, e *event, why verdict) error {
-	folder, _ := w.quietFolderOf(e.path)
-	if e.typ != fs.EventArrive || folder == "" {
-		return nil
-	}
-
-	n, _, err := ev.find(folder)
-	if err != nil {
-		return err
-	}
-	return ev.queue.record(w.name, n, outcome{verdict: why})
-}
-
-// recordUndone notes at the files of a call whether the call counts as undone.
-func (t *txn) recordUndone(h *Hold) error {
-	undone := h.UndoneBy != 0
-	for i := range h.Calls {
-		c := &h.Calls[i]
-		list, err := getOutcomes(t.v, c.Event.Ino)
-		if err != nil {
-			return err
-		}
-
-		at := slices.IndexFunc(list, func(o outcome) bool { return o.call == c.ID })
-		if at >= 0 && list[at].undone != undone && t.revised() {
-			list[at].undone = undone
-			t.putOutcomes(c.Event.Ino, list)
-		}
-	}
-	return nil
-}
-
-// purgeReasons deletes the reasons for which a file was rejected, since they may quote it.
-func (t *txn) purgeReasons(ino fs.Ino) error {
-	list, err := getOutcomes(t.v, ino)
-	hasReason := slices.ContainsFunc(list, func(o outcome) bool { return o.reason != "" })
-	if err != nil || !hasReason || !t.revised() {
-		return err
-	}
-
-	for i := range list {
-		list[i].reason = ""
-	}
-	t.putOutcomes(ino, list)
-	return nil
-}
-
-// dropOutcomes deletes the outcomes of an inode that is reaped. Those that an earlier release
-// leaves behind are freed by a repair.
-func (t *txn) dropOutcomes(ino fs.Ino) error {
-	t.key = key1(t.key[:0], tagOutcome, ino)
-	found, err := exists(t.v, t.key)
-	if found && t.revised() {
-		t.remove(t.key)
-	}
-	return err
+	last, err := q.outcomeAt(s, n, op.Event.Path)
+	isForThisName := last.coversContent(n) && (last.link != 0 || !n.hasLinks())
+	return isForThisName && last.call >= op.UnlessFrom && !last.undone && q.revised(), err
 }

@@ -154,8 +154,14 @@ func TestOutcomeIsInvisibleAndFreed(t *testing.T) {
 	w.do(&fs.Unlink{Parent: w.resolve("/in"), Name: "a"})
 	w.wantStates("f", "")
 	w.reapAll()
+	if left, _ := exists(w.v, key1(nil, tagOutcome, ino)); !left {
+		t.Fatal("the record is gone, although history can restore its file")
+	}
+
+	w.do(&fs.Release{Hold: history.TxNum})
+	w.releaseRecords()
 	if left, _ := exists(w.v, key1(nil, tagOutcome, ino)); left {
-		t.Fatal("the record has outlived its inode")
+		t.Fatal("the record has outlived its inode and its history")
 	}
 }
 

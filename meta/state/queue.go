@@ -9,7 +9,7 @@ type txQueue struct {
 	*txContext
 	tree  txTree
 	stats table[string, stats]
-	read  map[fs.Ino]bool // the inodes with a precondition, once coveredBy has needed them
+	m     *matcher
 }
 
 // flush writes the counters of the triggers, at the end of the Tx.
@@ -193,7 +193,7 @@ func (q *txQueue) requeue(op *fs.Requeue, r *fs.OpResult) error {
 			s.Dead--
 		}
 		if op.Drop {
-			if err := q.recordSkip(op.Skip, &inv, s); err != nil {
+			if err := q.recordDrop(op.Skip, &inv, s); err != nil {
 				return err
 			}
 			continue

@@ -9,7 +9,7 @@ import (
 )
 
 // A QueueIndex finds the pending arrivals and the dead letters of an inode, for which the queue has
-// no index of its own. It reads each invocation once and keeps 16 bytes of it, so a reader that
+// no index of its own. It reads each invocation once and keeps 24 bytes of it, so a reader that
 // keeps one pays little for a long backlog. Each hit is checked against the view.
 //
 // The zero value is empty. It must be used on the views of one file system, none older than the
@@ -20,8 +20,9 @@ type QueueIndex struct {
 }
 
 type queuedFile struct {
-	ino fs.Ino
-	id  fs.InvocationID
+	ino  fs.Ino
+	id   fs.InvocationID
+	path pathHash
 }
 
 func compareQueued(a, b queuedFile) int {
@@ -49,7 +50,7 @@ func (x *QueueIndex) update(r kv.Reader) error {
 			var inv fs.Invocation
 			err := parse(k, v, inv.Decode)
 			if inv.Event.Type&(fs.EventArrive|fs.EventFolder) != 0 {
-				x.queued = append(x.queued, queuedFile{inv.Event.Ino, inv.ID})
+				x.queued = append(x.queued, queuedFile{inv.Event.Ino, inv.ID, hashOf(0, inv.Event.Path)})
 			}
 			return true, err
 		})
@@ -78,4 +79,22 @@ func (x *QueueIndex) events(r kv.Reader, ino fs.Ino) (list []fs.Invocation, err 
 		}
 	}
 	return list, nil
+}
+
+// newestAt returns the newest arrival at a path that a view has, or nil.
+func (x *QueueIndex) newestAt(r kv.Reader, p string) (newest *fs.Invocation, err error) {
+	hash := hashOf(0, p)
+	for _, q := range x.queued {
+		if q.path != hash || (newest != nil && q.id < newest.ID) {
+			continue
+		}
+
+		inv, err := GetInvocation(r, q.id)
+		if err == nil && inv.Event.Type == fs.EventArrive && inv.Event.Path == p {
+			newest = &inv
+		} else if err != nil && fs.KindOf(err) != fs.KindNotFound {
+			return nil, err
+		}
+	}
+	return newest, nil
 }

@@ -75,6 +75,10 @@ func rightsOfDeleted(r kv.Reader, dir fs.Ino, next replacement) (*rights, error)
 
 // noteReplacement notes that n takes a name which old has just lost.
 func (t *txn) noteReplacement(old, n *inode, name string) error {
+	if err := t.inheritRejections(old, n); err != nil {
+		return err
+	}
+
 	oneFile := old.IsRegular() && n.IsRegular() && old.UID == n.UID
 	if t.num == 0 || !t.upgraded() || !oneFile {
 		return nil

@@ -95,12 +95,56 @@ func (ev *txEvents) noteLate(w *subscriber, p string) error {
 		if err != nil {
 			return err
 		}
-		if found {
-			ev.noteStray(w, dir, p, fs.StrayLate)
-			return nil
+		if !found {
+			continue
 		}
+
+		late, err := lateNotes(ev.v, w.name, dir)
+		if len(late) < maxLate {
+			ev.noteStray(w, p, p, fs.StrayLate)
+		}
+		return err
 	}
 	return nil
+}
+
+// maxLate bounds the notes about the late files of one folder.
+const maxLate = 100
+
+// A strayNote is a stray with the key of its note.
+type strayNote struct {
+	fs.Stray
+	key string
+}
+
+// lateNotes returns the first notes about late files below a folder. Release 0.9.0 kept only one,
+// under the path of the folder.
+func lateNotes(r kv.Reader, trigger, dir string) (list []strayNote, err error) {
+	prefix := NoteKey(fs.StrayNote(trigger, ""))
+	add := func(k, v []byte) (bool, error) {
+		note := strayNote{key: string(k[len(prefix):])}
+		err := parse(k, v, note.Decode)
+		if note.Cause == fs.StrayLate {
+			list = append(list, note)
+		}
+		return len(list) < maxLate, err
+	}
+
+	own := NoteKey(fs.StrayNote(trigger, dir))
+	if err := scan(r, own, append(own[:len(own):len(own)], 0), false, add); err != nil {
+		return nil, err
+	}
+	err = scanNotesFrom(r, fs.StrayNote(trigger, below(dir, "")), add)
+	return list, err
+}
+
+// dropLate deletes the notes about the late files below a folder.
+func (ev *txEvents) dropLate(w *subscriber, dir string) error {
+	late, err := lateNotes(ev.v, w.name, dir)
+	for i := 0; i < len(late) && err == nil; i++ {
+		err = ev.dropStray(w, late[i].key)
+	}
+	return err
 }
 
 // dropNotes deletes the notes about a trigger's strays, folders and former names.

@@ -196,10 +196,6 @@ func checkTrigger(tr *fs.Trigger) error {
 }
 
 func (q *txQueue) setTrigger(op *fs.SetTrigger) error {
-	if op.Dismiss {
-		return q.dismiss(op.Name)
-	}
-
 	tr, err := q.trigger(op.Name)
 	if err != nil {
 		return err
@@ -238,6 +234,9 @@ func (q *txQueue) dropTrigger(op *fs.DropTrigger) error {
 	}
 	if s != nil {
 		s.gone = true
+		if err := q.dropSent(s.id); err != nil {
+			return err
+		}
 	}
 	var keys [][]byte
 	for _, tag := range []byte{tagVersion, tagSource, tagSettling, tagLine} {

@@ -367,6 +367,8 @@ type reversal struct {
 	old pastInode
 	off int64 // where its data still has to be restored
 	spans
+
+	wasEdited bool // else it was only deleted
 }
 
 // undoFileSize is what the plan of an undo counts for each file against the limit of its changes,
@@ -526,7 +528,7 @@ func (u *txUndo) planUndo(h *Hold, force bool) (list []reversal, err error) {
 		case !f.Existed:
 			continue
 		}
-		v := reversal{n: n}
+		v := reversal{n: n, wasEdited: f.Edited}
 		if v.old, err = u.formerState(h, f); err == fs.KindNotFound {
 			conflicts = append(conflicts, Conflict{ConflictNotKept, f.Ino, f.Path, nil})
 			continue
@@ -772,6 +774,11 @@ func (u *txUndo) revert(v *reversal) error {
 	}
 	if err := u.renewMark(n, old); err != nil {
 		return err
+	}
+	if !v.wasEdited {
+		if err := u.renewOutcomes(n, old); err != nil {
+			return err
+		}
 	}
 	if v.off > 0 {
 		n.heldBy = n.restore.began

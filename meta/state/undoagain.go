@@ -58,7 +58,7 @@ func (u *txUndo) queueAgain(h *Hold, op *fs.Undo, r *fs.OpResult) error {
 		if hasLetters {
 			id, err = u.replaceLetter(h.Letters+fs.InvocationID(i), slices.Contains(op.Skip, c.ID))
 		} else {
-			id, err = u.queueAnew(trigger, c.Event, !op.Replay)
+			id, err = u.queueAnew(trigger, c.Event, !op.Replay, c.ID+1)
 		}
 		if err != nil {
 			return err
@@ -84,7 +84,7 @@ func (u *txUndo) replaceLetter(letter fs.InvocationID, skip bool) (queued fs.Inv
 	}
 
 	if !skip {
-		queued, err = u.queueAnew(inv.Trigger, inv.Event, false)
+		queued, err = u.queueAnew(inv.Trigger, inv.Event, false, 0)
 		if err != nil || queued == 0 {
 			return 0, err
 		}
@@ -94,8 +94,8 @@ func (u *txUndo) replaceLetter(letter fs.InvocationID, skip bool) (queued fs.Inv
 
 // queueAnew queues an earlier event for the file that has its path now. It returns 0 if there is
 // none, or if the trigger may not know of it. All events of one undo must agree in asJob, whatever
-// they were before, or some would overtake the others.
-func (u *txUndo) queueAnew(trigger string, e fs.Event, asJob bool) (fs.InvocationID, error) {
+// they were before, or some would overtake the others. unlessFrom is as in fs.Enqueue.
+func (u *txUndo) queueAnew(trigger string, e fs.Event, asJob bool, unlessFrom fs.InvocationID) (fs.InvocationID, error) {
 	e.Time = u.tx.Time
 	if e.IsJob() != asJob && u.revised() {
 		e.FromJob, e.Pass = asJob, min(e.Pass, fs.PassOfOne)
@@ -112,6 +112,6 @@ func (u *txUndo) queueAnew(trigger string, e fs.Event, asJob bool) (fs.Invocatio
 	}
 
 	var queued fs.OpResult
-	err := u.enqueueOp(&fs.Enqueue{Trigger: trigger, Event: e}, &queued)
+	err := u.enqueueOp(&fs.Enqueue{Trigger: trigger, Event: e, UnlessFrom: unlessFrom}, &queued)
 	return fs.InvocationID(queued.ID), err
 }

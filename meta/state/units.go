@@ -133,7 +133,7 @@ func (ev *txEvents) noteSuccess(inv *fs.Invocation, done uint64) error {
 		return nil
 	}
 
-	if err := ev.dropStray(w, dirOf(p)); err != nil {
+	if err := ev.dropLate(w, dirOf(p)); err != nil {
 		return err
 	}
 	return ev.noteHandled(w, dirOf(p), 0, done)

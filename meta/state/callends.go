@@ -1,0 +1,256 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// This file records the arrivals that end with a call.
+//
+// A call finds its file by the event's path. Under `arrive` that path may have another file by now,
+// or none. So a record goes to the file that the call has seen, and the event's own file is missed.
+
+// txCall is what the Acks of a Tx know of their call.
+type txCall struct {
+	// inputs has the inode at the path of each arrival before the call's changes, or 0. It is nil for
+	// the Ack of a watch, whose command has made its changes before.
+	inputs map[fs.InvocationID]fs.Ino
+
+	examined bool
+	read     map[fs.Ino]bool   // the inodes with a precondition
+	copies   map[fs.Ino]fs.Ino // the first file that was cloned from each
+}
+
+// findInputs must be called before the first operation.
+func (t *txn) findInputs() error {
+	if len(t.tx.Chain) == 0 || t.replay || t.m.NoEvents {
+		return nil
+	}
+
+	for _, op := range t.tx.Ops {
+		ack, isAck := op.(*fs.Ack)
+		if !isAck || ack.Step > 0 { // an earlier step may have moved the file
+			continue
+		}
+
+		var inv fs.Invocation
+		_, err := load(t.v, key1(nil, tagInvocation, ack.ID), inv.Decode)
+		if err == nil && inv.Event.Type == fs.EventArrive {
+			if t.call.inputs == nil {
+				t.call.inputs = make(map[fs.InvocationID]fs.Ino)
+			}
+			_, t.call.inputs[inv.ID], err = entryAt(t.v, inv.Event.Path)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// examineCall returns t.call with all fields set.
+func (t *txn) examineCall() *txCall {
+	c := &t.call
+	if c.examined {
+		return c
+	}
+
+	c.examined, c.read, c.copies = true, make(map[fs.Ino]bool), make(map[fs.Ino]fs.Ino)
+	for i := range t.tx.Pre {
+		if p := &t.tx.Pre[i]; p.Kind != fs.PreEntry {
+			c.read[p.Ino] = true
+		}
+	}
+	for _, op := range slices.Backward(t.tx.Ops) {
+		if clone, ok := op.(*fs.Clone); ok {
+			c.copies[clone.Src] = clone.Dst
+		}
+	}
+	return c
+}
+
+// hasTouched reports whether the call has read or changed an inode, which may be nil.
+func (t *txn) hasTouched(n *inode) bool {
+	return n != nil && (n.changed || t.examineCall().read[n.Ino])
+}
+
+// wroteNothing reports whether the Tx has changed no file so far.
+func (t *txn) wroteNothing() bool {
+	return len(t.entries) == 0 && !slices.ContainsFunc(t.inodes.list, func(n *inode) bool { return n.changed })
+}
+
+// recordAck records the last call of an invocation, and counts a rejection.
+func (t *txn) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
+	q, e := &t.queue, &inv.Event
+	reason, err := q.rejection(op, inv)
+	if err != nil {
+		return err
+	}
+	if e.Type != fs.EventArrive {
+		return q.countRejection(s, e, nil, reason != "")
+	}
+
+	input, err := t.inputOf(inv, s)
+	if err != nil {
+		return err
+	}
+	n, now, err := t.successorOf(input, e.Path, reason != "")
+	if err != nil {
+		return err
+	}
+	if err := q.countRejection(s, e, n, reason != ""); err != nil || input == nil {
+		return err
+	}
+
+	o := t.outcomeOfCall(op, inv, n, reason)
+	if w := q.m.named(inv.Trigger); w != nil && now != "" && !w.selects(n, now) {
+		o.aside = folderHash(now)
+	}
+	if reason != "" && o.aside != 0 && now != e.Path {
+		o.sentTo = e.Path
+	}
+
+	hasOtherNames := now == "" && n.Nlink > 0 // which keep their own records
+	if !hasOtherNames {
+		err = q.record(inv.Trigger, n, now, o)
+	}
+	if err == nil && reason != "" && now != "" && dirOf(now) != dirOf(e.Path) {
+		err = t.noteAside(s, e.Path, now)
+	}
+	return orElse(err, t.noteCalled(inv, input, n, now, o))
+}
+
+func (t *txn) outcomeOfCall(op *fs.Ack, inv *fs.Invocation, n *inode, reason string) outcome {
+	o := outcome{call: inv.ID, covers: t.coveredBy(&inv.Event, n), version: op.Version[:min(len(op.Version), versionInBrief)]}
+	if reason != "" {
+		o.verdict = verdictRejected
+		o.reason = strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")
+	}
+	if op.HalfWritten {
+		o.marks |= markHalfWritten
+	}
+	if op.Step == 0 && t.wroteNothing() {
+		o.marks |= markWroteNothing
+	}
+	return o
+}
+
+// inputOf returns the file that the call for an arrival has seen, or nil. If that is not the event's
+// own file, it records this as missed.
+func (t *txn) inputOf(inv *fs.Invocation, s *stats) (*inode, error) {
+	own, err := t.queue.fileOf(&inv.Event)
+	atPath, known := t.call.inputs[inv.ID]
+	if err != nil || !known || atPath == inv.Event.Ino || t.hasTouched(own) {
+		return own, err
+	}
+	if err := t.queue.recordDrop(fs.SkipOutOfReach, inv, s); err != nil || atPath == 0 {
+		return nil, err
+	}
+
+	other, err := t.inode(atPath)
+	if err != nil || !t.hasTouched(other) || other.Mode&fs.ModeType != inv.Event.Mode&fs.ModeType {
+		return nil, unlessNotFound(err)
+	}
+	return other, nil
+}
+
+// successorOf returns what a call has made of its input, which may be nil, and its path, or "" if
+// the call has removed it. That is the input, or the file that has replaced it, as with sed -i. A
+// rejected file may also have moved as a copy, if the function does not own it.
+func (t *txn) successorOf(input *inode, sentTo string, rejected bool) (n *inode, now string, err error) {
+	if input == nil {
+		return nil, "", nil
+	}
+	if input.Nlink > 0 && !input.hasLinks() && !input.dropped {
+		now, err = t.path(input)
+		return input, now, err
+	}
+
+	n, _, err = t.events.find(sentTo)
+	if err != nil || n == input || (n != nil && n.made) {
+		return n, sentTo, err
+	}
+	if input.Nlink > 0 && !input.dropped {
+		now, err = t.path(input)
+		return input, now, err
+	}
+
+	if rejected && t.examineCall().copies[input.Ino] != 0 {
+		n, err = t.inode(t.call.copies[input.Ino])
+		if err == nil && n.made && n.Nlink > 0 && n.Size == input.Size {
+			now, err = t.path(n)
+			return n, now, err
+		}
+	}
+	return input, "", unlessNotFound(err)
+}
+
+// coveredBy returns the version of a file that the call for an event has handled. That is the
+// event's, unless the call has read or written the present content. Anything else would hide a
+// write during the call.
+func (t *txn) coveredBy(e *fs.Event, n *inode) fs.Version {
+	if n.Ino == e.Ino && n.DataVersion <= e.Version {
+		return e.Version
+	}
+	if n.Ino != e.Ino || n.data || t.examineCall().read[n.Ino] {
+		return n.DataVersion
+	}
+	return e.Version
+}
+
+// noteAside notes the folder into which a call has moved a rejected file. If it has kept the file's
+// subfolders, that is the folder above those.
+func (t *txn) noteAside(s *stats, from, to string) error {
+	from, to = dirOf(from), dirOf(to)
+	for dirOf(from) != "/" && dirOf(to) != "/" && baseOf(from) == baseOf(to) {
+		from, to = dirOf(from), dirOf(to)
+	}
+
+	_, dir, err := entryAt(t.v, to)
+	if dir != 0 && s.id != 0 {
+		s.noteAside(dir)
+	}
+	return err
+}
+
+// rejection returns why a call has rejected its file, or "". A node of release 0.8.0 does not say
+// so when it makes the call for a failure.
+func (q *txQueue) rejection(op *fs.Ack, inv *fs.Invocation) (string, error) {
+	if op.Report.Error != "" || !inv.GivenUp() {
+		return op.Report.Error, nil
+	}
+
+	tr, err := q.trigger(inv.Trigger)
+	if err != nil || tr == nil || tr.Deployed > inv.RetryAt { // a later version may have tried again
+		return "", err
+	}
+	return fs.NotProcessed, nil
+}
+
+// countRejection updates a function's counters after the call for an event of n, which may be nil.
+// Only a call for a file's content ends a row of rejections, and one upload counts once in it.
+func (q *txQueue) countRejection(s *stats, e *fs.Event, n *inode, rejected bool) error {
+	isForContent := e.Type&(fs.EventArrive|fs.EventClose|fs.EventCreate) != 0
+	if !rejected && isForContent && s.RejectedInARow > 0 && q.revised() {
+		s.RejectedInARow = 0
+	}
+	if !rejected || !q.revised() {
+		return nil
+	}
+
+	s.Rejected++
+	last, err := q.repeated(s, e, n)
+	if last != nil && last.verdict == verdictRejected {
+		return err
+	}
+
+	s.RejectedInARow++
+	copy(s.row[1:], s.row[:])
+	s.row[0] = 0
+	if n != nil && n.Nlink > 0 && !n.dropped {
+		s.row[0] = n.Ino
+	}
+	return err
+}

@@ -1,0 +1,207 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// This file records the arrivals that end without a call, and what people decide about files.
+
+// recordDrop implements fs.Requeue.Skip for one invocation.
+func (q *txQueue) recordDrop(why fs.Skip, inv *fs.Invocation, s *stats) error {
+	e := &inv.Event
+	if e.Type != fs.EventArrive {
+		return nil
+	}
+	if err := q.noteEnd(inv, s); err != nil || why == 0 {
+		return err
+	}
+
+	n, err := q.fileOf(e)
+	if err != nil || n == nil {
+		return err
+	}
+	if last, err := q.repeated(s, e, n); err != nil || last != nil {
+		return err
+	}
+
+	switch why {
+	case fs.SkipOutOfReach:
+		return q.recordMissed(inv, s, n)
+	case fs.SkipOwnChange:
+		return q.record(inv.Trigger, n, e.Path, outcome{verdict: verdictOwn, covers: e.Version})
+	}
+	return q.record(inv.Trigger, n, e.Path, outcome{verdict: verdictDropped, covers: e.Version})
+}
+
+// recordMissed records that a file was out of reach when its arrival had its turn.
+func (q *txQueue) recordMissed(inv *fs.Invocation, s *stats, n *inode) error {
+	e, w := &inv.Event, q.m.named(inv.Trigger)
+	if e.Pass != 0 || w == nil { // a pass brings nothing new
+		return nil
+	}
+	last, err := q.outcomeAt(s, n, e.Path)
+	if err != nil {
+		return err
+	}
+
+	isUnit := n.IsDir() || len(w.needs) > 0 || w.needsFolder // so the arrival may stand for a part
+	switch {
+	case last.isMovedByItsCall(): // which was after this arrival
+		return q.amend(w.name, n, e.Path, func(o *outcome) { o.covers = max(o.covers, e.Version) })
+	case last.coversContent(n) && !isUnit:
+		return nil
+	}
+
+	return q.amend(w.name, n, e.Path, func(o *outcome) {
+		*o = outcome{verdict: verdictMissed, time: q.tx.Time / int64(time.Second), aside: o.aside, marks: o.marks & markTaken}
+	})
+}
+
+// recordTaken records that another function moves a file or a quiet folder out of a function's rules.
+// Unlike a person's move, that ends no alarm, and an arrival that it cuts off raises one.
+func (ev *txEvents) recordTaken(w *subscriber, e *event) error {
+	isMove := e.oldPath != "" && e.typ&(fs.EventArrive|fs.EventFolder) != 0
+	if !isMove || len(ev.tx.Chain) == 0 || ev.isOwn(w) || !w.selects(e.n, e.oldPath) || w.selects(e.n, e.path) {
+		return nil
+	}
+
+	s, err := ev.queue.ledgerFor(w.name)
+	if err != nil || s == nil {
+		return err
+	}
+	wasOwed := s.accountsFor(e.n) && e.n.IsRegular() && w.matches(fs.EventArrive, e.oldPath)
+	if wasOwed && w.restricted {
+		if wasOwed, err = ev.sees(w, e.oldPath, e.oldFolders); err != nil {
+			return err
+		}
+	}
+
+	before, err := ev.outcomeBeforeMove(s, e)
+	if err != nil {
+		return err
+	}
+	return ev.queue.amend(w.name, e.n, e.path, func(o *outcome) {
+		if before != nil {
+			*o = *before
+		}
+		if wasOwed && !o.coversContent(e.n) {
+			*o = outcome{verdict: verdictMissed, time: ev.tx.Time / int64(time.Second)}
+		}
+		o.aside, o.marks = folderHash(e.path), o.marks|markTaken
+	})
+}
+
+// outcomeBeforeMove returns the entry for the name that one of several hard links has left, or nil.
+func (ev *txEvents) outcomeBeforeMove(s *stats, e *event) (*outcome, error) {
+	if !e.n.hasLinks() {
+		return nil, nil
+	}
+
+	from, _, err := entryAt(ev.v, e.oldPath)
+	if err != nil {
+		return nil, err
+	}
+	list, err := getOutcomes(ev.v, e.n.Ino)
+	return list.of(s.id, e.n, from.link()), err
+}
+
+// skipHandled implements fs.EventUnhandled. The new name of a handled file gets its record.
+func (ev *txEvents) skipHandled(w *subscriber, e *event) (handled bool, err error) {
+	if !w.once || e.typ != fs.EventArrive || !e.n.IsRegular() {
+		return false, nil
+	}
+	s, err := ev.queue.ledgerFor(w.name)
+	if err != nil || s == nil {
+		return false, err
+	}
+
+	list, err := getOutcomes(ev.v, e.n.Ino)
+	at := slices.IndexFunc(list, func(o outcome) bool { return o.ledger == s.id && o.isSuccessWith(e.n) })
+	if err != nil || at < 0 {
+		return false, err
+	}
+
+	err = ev.queue.amend(w.name, e.n, e.path, func(o *outcome) {
+		*o = list[at]
+		o.aside, o.marks = 0, o.marks&^markTaken
+	})
+	return true, orElse(err, ev.queue.noteSent(s, e.path, sent{event: ev.c.NextInvocation, ino: e.n.Ino, end: list[at]}))
+}
+
+// isSuccessWith reports whether a call that still counts has accepted the present content of n.
+func (o *outcome) isSuccessWith(n *inode) bool {
+	return o.verdict == verdictDone && !o.undone && o.coversContent(n)
+}
+
+// recordWithheld records an arrival that a function is spared on purpose, if it has a rule for it.
+func (ev *txEvents) recordWithheld(w *subscriber, e *event, why verdict) error {
+	if e.typ != fs.EventArrive || !w.matches(fs.EventArrive, e.path) {
+		return nil
+	}
+	return ev.queue.record(w.name, e.n, e.path, outcome{verdict: why, covers: e.n.DataVersion})
+}
+
+// recordWithheldPart is like recordWithheld, for the quiet folder of which the file is a part.
+func (ev *txEvents) recordWithheldPart(w *subscriber, e *event, why verdict) error {
+	folder, _ := w.quietFolderOf(e.path)
+	if e.typ != fs.EventArrive || folder == "" {
+		return nil
+	}
+
+	n, _, err := ev.find(folder)
+	if err != nil {
+		return err
+	}
+	return ev.queue.record(w.name, n, folder, outcome{verdict: why})
+}
+
+// dismiss implements fs.SetTrigger.Dismiss.
+func (t *txn) dismiss(trigger, file string) error {
+	s, err := t.queue.stat(trigger)
+	if err != nil || s == nil {
+		return orElse(err, fs.E("", fs.KindNotFound, "trigger "+trigger, nil))
+	}
+
+	w := t.m.triggers.named(trigger)
+	switch {
+	case !t.revised():
+	case file == "":
+		s.RejectedInARow = 0
+	case w != nil:
+		return t.dismissFile(w, s, file)
+	}
+	return nil
+}
+
+func (t *txn) dismissFile(w *subscriber, s *stats, p string) error {
+	n, _, err := t.events.find(p)
+	if err != nil || n == nil {
+		return orElse(err, fs.E("", fs.KindNotFound, p, nil))
+	}
+
+	selected := w.selects(n, p)
+	err = t.events.dropStray(w, p)
+	if err == nil && selected && w.needsFolder {
+		err = t.events.dropLate(w, dirOf(p))
+	}
+	if err != nil {
+		return err
+	}
+
+	if last, err := t.queue.outcomeAt(s, n, p); err != nil || (last == nil && !selected) {
+		return err
+	}
+	return t.queue.amend(w.name, n, p, func(o *outcome) {
+		switch {
+		case o.verdict == verdictRejected && (o.coversContent(n) || !selected):
+			o.marks |= markDismissed
+		case o.coversContent(n):
+			o.marks &^= markHalfWritten
+		default:
+			*o = outcome{verdict: verdictDropped, covers: n.DataVersion, time: t.tx.Time / int64(time.Second), marks: markDismissed}
+		}
+	})
+}

@@ -1,0 +1,156 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// This file keeps the outcomes of a file true when it is replaced, deleted, restored or purged, and
+// when its call is undone.
+
+// editOutcomes stores the outcomes of an inode, if edit reports a change to one of them.
+func (t *txn) editOutcomes(ino fs.Ino, edit func(*outcome) (changed bool)) error {
+	list, err := getOutcomes(t.v, ino)
+	changed := false
+	for i := range list {
+		changed = edit(&list[i]) || changed
+	}
+
+	if changed && err == nil && t.revised() {
+		t.putOutcomes(ino, list)
+	}
+	return err
+}
+
+// recordUndone notes at the files of a call whether the call counts as undone.
+func (t *txn) recordUndone(h *Hold) error {
+	undone := h.UndoneBy != 0
+	for i := range h.Calls {
+		c := &h.Calls[i]
+		err := t.editOutcomes(c.Event.Ino, func(o *outcome) bool {
+			if o.call != c.ID || o.undone == undone {
+				return false
+			}
+			o.undone = undone
+			return true
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// purgeReasons deletes the reasons for which a file was rejected, since they may quote it.
+func (t *txn) purgeReasons(ino fs.Ino) error {
+	return t.editOutcomes(ino, func(o *outcome) bool {
+		hadReason := o.reason != ""
+		o.reason = ""
+		return hadReason
+	})
+}
+
+// renewOutcomes lets the outcomes of a deleted file cover the version with which an undo restores it.
+func (t *txn) renewOutcomes(n, old *inode) error {
+	return t.editOutcomes(n.Ino, func(o *outcome) bool {
+		if !o.coversContent(old) {
+			return false
+		}
+		o.covers = n.DataVersion
+		return true
+	})
+}
+
+// inheritSuccesses lets a clone that completes a copy of a deleted file count as that file, for the
+// functions with fs.EventUnhandled. The console restores files in this way.
+func (t *txn) inheritSuccesses(op *fs.Clone, src, dst *inode) error {
+	isWhole := op.SrcOff == op.DstOff && op.SrcOff+op.Len == src.Size && dst.Size == src.Size
+	if !op.Src.IsPast() || !isWhole || t.m.triggers.types&fs.EventUnhandled == 0 {
+		return nil
+	}
+	if now, err := t.inode(src.Ino); unlessNotFound(err) != nil || (now != nil && now.Nlink > 0) {
+		return unlessNotFound(err)
+	}
+	list, err := getOutcomes(t.v, src.Ino)
+	if err != nil {
+		return err
+	}
+
+	for i := range t.m.triggers.list {
+		w := &t.m.triggers.list[i]
+		if !w.once {
+			continue
+		}
+		s, err := t.queue.ledgerFor(w.name)
+		if err != nil || s == nil {
+			return err
+		}
+
+		// The past may have an earlier content than the one that was handled.
+		at := slices.IndexFunc(list, func(o outcome) bool { return o.ledger == s.id && o.isSuccessWith(src) && o.covers <= src.Version })
+		if at >= 0 {
+			list[at].covers = dst.DataVersion
+			err = t.queue.amend(w.name, dst, "/", func(o *outcome) { *o = list[at] })
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// inheritRejections keeps a file rejected that an editor replaces in the folder where its function
+// has left it. No call will follow there.
+func (t *txn) inheritRejections(old, n *inode) error {
+	if !old.IsRegular() || !n.IsRegular() || t.m.NoEvents {
+		return nil
+	}
+
+	list, err := getOutcomes(t.v, old.Ino)
+	list = slices.DeleteFunc(list, func(o outcome) bool { return o.verdict != verdictRejected || o.aside == 0 })
+	if err != nil || len(list) == 0 {
+		return err
+	}
+	own, err := getOutcomes(t.v, n.Ino)
+	if err != nil || !t.revised() {
+		return err
+	}
+
+	for _, o := range list {
+		if own.count(o.ledger) == 0 {
+			o.covers = 0
+			own = append(own, o)
+		}
+	}
+	t.putOutcomes(n.Ino, own)
+	return nil
+}
+
+// dropOutcomes deletes the outcomes of an inode that is reaped, unless history may restore it. Those
+// that an earlier release leaves behind are freed by a repair.
+func (t *txn) dropOutcomes(ino fs.Ino) error {
+	key := key1(nil, tagOutcome, ino)
+	found, err := exists(t.v, key)
+	if !found || !t.revised() {
+		return err
+	}
+
+	kept, err := hasImages(t.v, ino)
+	if !kept {
+		t.v.Delete(key)
+	}
+	return err
+}
+
+// dropOutcomesOfReaped is dropOutcomes for an inode that has lost a before-image.
+func (t *txn) dropOutcomesOfReaped(ino fs.Ino) error {
+	found, err := exists(t.v, key1(nil, tagOutcome, ino))
+	if !found || t.replay {
+		return err
+	}
+	if _, err := t.inode(ino); err != fs.KindNotFound {
+		return err
+	}
+	return t.dropOutcomes(ino)
+}
