@@ -72,6 +72,7 @@ func (s *source) parseDirectives() *Spec {
 	d.spec.Scales = !d.seen["concurrency"].IsValid() && !usesNetwork
 	if len(s.errs) == 0 {
 		d.contradictions()
+		d.checkIgnoreHandled()
 		d.requirePrograms()
 		d.confineRules()
 	}
@@ -142,11 +143,7 @@ func (d *directives) apply(pos token.Pos, verb string, args []word, text string)
 	case "files":
 		d.ownFiles(pos, args)
 	case "ignore":
-		if len(args) != 1 || args[0].text != "own" {
-			d.errorf(pos, "usage: //wake:ignore own")
-		} else if d.once(pos, verb) {
-			d.spec.IgnoreOwn = true
-		}
+		d.ignore(pos, args)
 	case "on":
 		d.on(pos, args)
 	case "needs":

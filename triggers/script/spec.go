@@ -71,6 +71,8 @@ type Spec struct {
 	Files  []string `json:"files,omitempty"` // globs of its other files, relative to the script
 	// its own changes do not wake it
 	IgnoreOwn bool `json:"ignore_own,omitempty"`
+	// a content that it has handled does not wake it under another name
+	IgnoreHandled bool `json:"ignore_handled,omitempty"`
 
 	// globs for the files that it only appends to
 	Appends []string `json:"appends,omitempty"`
@@ -97,7 +99,7 @@ func (s *Spec) NeedsUpgrade() string {
 		return "//wake:allow read or write"
 	case slices.ContainsFunc(s.Rules, func(r Rule) bool { return r.IsPass() }):
 		return "//wake:every with globs"
-	case s.IgnoreOwn:
+	case s.IgnoreOwn || s.IgnoreHandled:
 		return "//wake:ignore"
 	case len(s.TCP) > 0 || s.Loopback:
 		return "//wake:allow tcp or loopback"

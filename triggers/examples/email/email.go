@@ -1,4 +1,5 @@
-// Sends each file that arrives as the attachment of an email, by SMTP with TLS.
+// Sends each file that arrives as the attachment of an email, by SMTP with TLS. A file that is
+// only renamed, or restored from the trash, is not sent again.
 //
 // A call may run twice, and then sends the email again. Both have the same Message-ID, by which
 // many mailboxes, but not all, drop the second. While the server is unreachable, defers the email
@@ -10,6 +11,7 @@
 //	wakefs secret add smtp-password
 //
 //wake:on ready ${In}/**
+//wake:ignore handled
 //wake:order trigger
 //wake:allow read ${In}
 //wake:allow tcp ${Server}

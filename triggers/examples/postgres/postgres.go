@@ -4,14 +4,15 @@
 //
 // A call may run twice, so the transaction that adds the rows also records a hash of the file's
 // path and rows, in the table wakefs_loaded. A file that is recorded there adds nothing. A file
-// that has changed adds all of its rows again. While the server is unreachable, starting or full,
-// the events wait, for up to a day.
+// that has changed adds all of its rows again, and one that is only renamed adds nothing. While the
+// server is unreachable, starting or full, the events wait, for up to a day.
 //
 //	apt install postgresql-client
 //	wakefs function allow postgres
 //	wakefs secret add postgres-password
 //
 //wake:on ready ${In}/**/*.csv
+//wake:ignore handled
 //wake:allow read ${In}
 //wake:allow run psql
 //wake:allow tcp ${Server}

@@ -74,6 +74,9 @@ func (j *Judge) judgeParts(ctx context.Context, t *fs.Trigger, spec *script.Spec
 			if why := f.Unfinished(); why != "" && f.Ino != v.File.Ino && len(v.Notes) < maxNotes {
 				v.Notes = append(v.Notes, fmt.Sprintf("%q is unfinished: %s", p, why))
 			}
+			if f.Unfinished() != "" && f.Ino != v.File.Ino && !excluded(p) && !script.IsTemporary(p) {
+				v.HalfWritten = true
+			}
 			isNewer := e.IsFolderArrival() && (seen.newest == "" || f.Ctime > seen.newestTime)
 			if isNewer && !excluded(p) && !script.IsTemporary(p) {
 				seen = contents{p, f.Ctime}

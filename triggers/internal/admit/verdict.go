@@ -64,6 +64,8 @@ type Verdict struct {
 	Notes  []string    // for the log of its call
 
 	Unselected bool // it is dropped for the globs of the version
+	// HalfWritten says that a part of its unit is unfinished, and holds up nothing.
+	HalfWritten bool
 
 	Ready  bool // its rule has `ready`
 	hidden bool // the function's owner cannot look at its path
@@ -116,7 +118,7 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 	e := &v.Inv.Event
 	if !registry.Selects(t, e) {
 		v.set(DropEvent, "no rule of this version selects the file; it was queued for an earlier one")
-		v.Unselected = true
+		v.Unselected, v.Skip = true, fs.SkipOutOfReach
 		return nil
 	}
 	if e.Step > 0 {
@@ -187,6 +189,7 @@ func (j *Judge) JudgeFile(ctx context.Context, v *Verdict, owner fs.Cred, behind
 	}
 	if v.Ready && v.File.Gone() {
 		v.set(DropEvent, "the file is gone")
+		v.Skip = fs.SkipOutOfReach
 		return nil
 	}
 

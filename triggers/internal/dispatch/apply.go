@@ -174,6 +174,7 @@ func (d *Dispatcher) applyFailure(x *execution, decision *retry.Decision) (again
 			"invocation", x.call[0].ID, "err", err)
 		return again
 	case f.dead:
+		x.active.noteLetters(x.call)
 		d.letters.add(x.call)
 		d.letters.forget(f.replaces)
 		d.recordAs(&x.entry, calllog.ResultDead)

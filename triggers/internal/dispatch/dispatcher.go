@@ -506,7 +506,7 @@ func (d *Dispatcher) refillLocked(ctx context.Context, trigger string, after fs.
 type activeCall struct {
 	invocations []fs.Invocation   // as picked; its runner narrows them, under Dispatcher.mu
 	trigger     fs.Trigger        // the registration for which they were picked
-	held        []fs.InvocationID // the dead letters that it has made of unfinished files
+	held        []fs.InvocationID // the dead letters that it has made
 	ctx         context.Context
 	cancel      context.CancelCauseFunc
 	ended       chan struct{} // closed by done

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"sync"
 
 	"github.com/wakefs/wakefs/fs"
@@ -13,9 +14,9 @@ import (
 
 // The dead letter of a file's content is superseded once the function has succeeded with a later
 // content of that path, as when an upload broke off and was repeated. A retry would only handle
-// that again.
+// that again. The same holds for a file that has succeeded under a new name.
 
-// letterIndex finds dead letters by path. It may list some that have been retried or dropped. The
+// letterIndex finds dead letters by path and by inode. It may list some that have been retried or dropped. The
 // zero value is empty.
 type letterIndex struct {
 	reading sync.Mutex // held while earlier letters are read; before mu
@@ -48,31 +49,45 @@ func (x *letterIndex) add(dead []fs.Invocation) {
 	for i := range dead {
 		inv := &dead[i]
 		byPath := x.byTrigger[inv.Trigger]
-		if byPath != nil && isAboutContent(inv) && !slices.Contains(byPath[inv.Event.Path], inv.ID) {
-			byPath[inv.Event.Path] = append(byPath[inv.Event.Path], inv.ID)
+		for _, key := range keysOf(inv) {
+			if byPath != nil && !slices.Contains(byPath[key], inv.ID) {
+				byPath[key] = append(byPath[key], inv.ID)
+			}
 		}
 	}
 }
 
-// take removes and returns the entries for the path of done that are no later than it.
-func (x *letterIndex) take(done *fs.Invocation) []fs.InvocationID {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	byPath, path := x.byTrigger[done.Trigger], done.Event.Path
-	if !isAboutContent(done) {
+// keysOf returns the path of an invocation about a content, and a key for its inode that is no path.
+func keysOf(inv *fs.Invocation) []string {
+	if !isAboutContent(inv) {
 		return nil
 	}
-	var earlier, later []fs.InvocationID
-	for _, id := range byPath[path] {
-		if id <= done.ID {
-			earlier = append(earlier, id)
-		} else {
-			later = append(later, id)
-		}
+	return []string{inv.Event.Path, strconv.FormatUint(uint64(inv.Event.Ino), 10)}
+}
+
+// take removes and returns the entries for the path and the inode of done that are no later than it.
+func (x *letterIndex) take(done *fs.Invocation) (earlier []fs.InvocationID) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+
+	byPath := x.byTrigger[done.Trigger]
+	if len(byPath) == 0 {
+		return nil
 	}
-	delete(byPath, path)
-	if later != nil {
-		byPath[path] = later
+	for _, key := range keysOf(done) {
+		var later []fs.InvocationID
+		for _, id := range byPath[key] {
+			if id > done.ID {
+				later = append(later, id)
+			} else if !slices.Contains(earlier, id) {
+				earlier = append(earlier, id)
+			}
+		}
+
+		delete(byPath, key)
+		if later != nil {
+			byPath[key] = later
+		}
 	}
 	return earlier
 }
@@ -89,8 +104,10 @@ func (x *letterIndex) forget(letters []fs.Invocation) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, inv := range letters {
-		byPath, path := x.byTrigger[inv.Trigger], inv.Event.Path
-		byPath[path] = slices.DeleteFunc(byPath[path], func(id fs.InvocationID) bool { return id == inv.ID })
+		byPath := x.byTrigger[inv.Trigger]
+		for _, key := range keysOf(&inv) {
+			byPath[key] = slices.DeleteFunc(byPath[key], func(id fs.InvocationID) bool { return id == inv.ID })
+		}
 	}
 }
 
@@ -143,9 +160,19 @@ func (d *Dispatcher) dropSuperseded(ctx context.Context, call []fs.Invocation, t
 			// Its review has retried it, as the file was completed.
 			justRetried := id < call[i].ID && old.Stage() == fs.StageHeld
 			isOver := (old.Dead || justRetried) && !admit.WasInterrupted(&old)
-			if err == nil && isOver && d.drop(ctx, []fs.Invocation{old}) == nil {
+			switch {
+			case err != nil || !isOver:
+			case old.Event.Path != call[i].Event.Path && d.isStillAtItsPath(ctx, &old): // another hard link
+				d.letters.add([]fs.Invocation{old})
+			case d.drop(ctx, []fs.Invocation{old}) == nil:
 				d.recordDropped(&old, t, fmt.Sprintf("invocation %d %s", call[i].ID, how))
 			}
 		}
 	}
+}
+
+// isStillAtItsPath reports whether the file of a letter has, or may have, the letter's path.
+func (d *Dispatcher) isStillAtItsPath(ctx context.Context, letter *fs.Invocation) bool {
+	v := admit.Verdict{Inv: letter, Ready: true}
+	return v.Look(ctx, d.o.Meta, fs.Cred{}) != nil || v.File.Ino == letter.Event.Ino
 }

@@ -15,6 +15,8 @@ import (
 // No wait ends by itself for a file whose writer has broken off. Under a rule with `ready`, its
 // arrival becomes a dead letter, which a person sees. A retry releases the file. The letter is
 // dropped when the file is written again or deleted, and retried when the file's mark is removed.
+//
+// The letter of a call that has failed also ends with its file, which no retry could handle.
 
 // unfinishedLetters keeps track of those letters. Dispatcher.mu guards it.
 type unfinishedLetters struct {
@@ -25,7 +27,6 @@ type unfinishedLetters struct {
 
 // holdUnfinished makes a dead letter of one invocation. It returns the invocation if that fails.
 func (d *Dispatcher) holdUnfinished(c *activeCall, one []fs.Invocation, why string) (again []fs.Invocation) {
-	c.held = append(c.held, one[0].ID)
 	return d.refuse(c, one, retry.Refuse(fs.StageHeld, why+"; write it again, delete it, or retry to take it as it is"))
 }
 
@@ -54,7 +55,7 @@ func (d *Dispatcher) reviewSoonLocked(ids ...fs.InvocationID) {
 	}
 }
 
-// ReviewUnfinished returns when the dead letters of unfinished files agree with all changes so far.
+// ReviewUnfinished returns when the dead letters of unfinished or deleted files agree with all changes so far.
 // Otherwise they follow a moment later.
 func (d *Dispatcher) ReviewUnfinished(ctx context.Context) error {
 	for after := fs.InvocationID(0); ; {
@@ -104,7 +105,7 @@ func (d *Dispatcher) reviewDue(ctx context.Context) (err error) {
 // review drops or retries the letter of an unfinished file, or waits for the file's next change.
 func (d *Dispatcher) review(ctx context.Context, letter *fs.Invocation) error {
 	if !letter.Held() {
-		return nil
+		return d.reviewFailed(ctx, letter)
 	}
 
 	for awaited := []fs.Pre(nil); ; {
@@ -131,6 +132,26 @@ func (d *Dispatcher) review(ctx context.Context, letter *fs.Invocation) error {
 	}
 }
 
+// reviewFailed drops the letter of a file that has been deleted, or waits for the file's next change.
+// It leaves those of interrupted steps and of replays, which stand for more than a file, and those of
+// watches, whose commands are not transactions.
+func (d *Dispatcher) reviewFailed(ctx context.Context, letter *fs.Invocation) error {
+	isOfCall := letter.Dead && letter.Attempt > 0 && letter.Event.Step == 0
+	if !isOfCall || !isAboutContent(letter) || registry.IsWatch(letter.Trigger) {
+		return nil
+	}
+
+	d.mu.Lock() // first, so that no change is missed
+	d.mu.unfinished.files.Put(letter.ID, []fs.Pre{{Ino: letter.Event.Ino}})
+	d.mu.Unlock()
+
+	file, err := d.o.Meta.GetAttr(ctx, letter.Event.Ino)
+	if registry.IgnoreGone(err) != nil || (err == nil && file.Nlink > 0) {
+		return err
+	}
+	return d.dropLetter(ctx, letter, "the file has been deleted")
+}
+
 func (d *Dispatcher) dropLetter(ctx context.Context, letter *fs.Invocation, reason string) error {
 	tx := &fs.Tx{Time: d.o.Clock(), Ops: []fs.Op{&fs.Requeue{IDs: []fs.InvocationID{letter.ID}, Drop: true}}}
 	res, err := d.o.Meta.Propose(ctx, tx, fs.Accepted)
@@ -152,4 +173,11 @@ func (d *Dispatcher) dropLetter(ctx context.Context, letter *fs.Invocation, reas
 func (d *Dispatcher) retryLetter(ctx context.Context, letter *fs.Invocation) error {
 	defer d.Requeued(letter.Trigger)
 	return d.requeue(ctx, &fs.Requeue{IDs: []fs.InvocationID{letter.ID}})
+}
+
+// noteLetters lets the letters that a call has made be reviewed when it ends.
+func (c *activeCall) noteLetters(dead []fs.Invocation) {
+	for i := range dead {
+		c.held = append(c.held, dead[i].ID)
+	}
 }

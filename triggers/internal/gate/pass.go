@@ -10,6 +10,8 @@ type Pass struct {
 	Waited bool
 	// Judged is the state of the files and their mates on which the admission rests.
 	Judged []fs.Pre
+	// HalfWritten has the events for fs.Ack.HalfWritten.
+	HalfWritten []fs.InvocationID
 }
 
 // Covers reports whether a call with these reads has seen what was judged. A file that the call has
@@ -38,7 +40,11 @@ func (p *Pass) Append(b []byte) []byte {
 	return fs.AppendRecord(b, func(b []byte) []byte {
 		b = fs.AppendBool(b, p.Ready)
 		b = fs.AppendBool(b, p.Waited)
-		return (&fs.Tx{Pre: p.Judged}).Append(b)
+		b = (&fs.Tx{Pre: p.Judged}).Append(b)
+		for _, id := range p.HalfWritten {
+			b = fs.AppendUint(b, id)
+		}
+		return b
 	})
 }
 
@@ -50,7 +56,10 @@ func (p *Pass) Decode(d *fs.Decoder) {
 
 	var tx fs.Tx
 	tx.Decode(&r)
-	p.Judged = tx.Pre
+	p.Judged, p.HalfWritten = tx.Pre, nil
+	for len(r.B) > 0 && r.Err == nil {
+		p.HalfWritten = append(p.HalfWritten, fs.InvocationID(r.Uint()))
+	}
 	if d.Err == nil {
 		d.Err = r.Err
 	}

@@ -21,6 +21,9 @@ func DescribeUnits(t *fs.Trigger, s *script.Spec) {
 		if s.IgnoreOwn && s.Settle > 0 {
 			m.Events |= fs.EventForeign
 		}
+		if s.IgnoreHandled && m.Events&fs.EventArrive != 0 {
+			m.Events |= fs.EventUnhandled
+		}
 	}
 }
 

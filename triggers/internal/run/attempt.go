@@ -3,6 +3,7 @@ package run
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -186,6 +187,7 @@ func (a *attempt) acknowledge() {
 		inv := &a.call[i]
 		op := &fs.Ack{ID: inv.ID, Attempt: inv.Attempt, Version: spec.Version, NoUndo: spec.NoHistory}
 		op.Step, op.Again = inv.Event.Step, e.Again
+		op.HalfWritten = slices.Contains(a.pass.HalfWritten, inv.ID)
 		if i == 0 {
 			op.Report = ReportOf(e) // covers the whole call
 			op.Sources = a.host.Sources()

@@ -21,6 +21,8 @@ func (b *builder) checkUnit() error {
 	switch {
 	case o.selectsFolders() && o.Settle == 0:
 		return usagef("--match %s selects folders; say how long one must be quiet, as in --settle 10m", ShellWord(o.Match))
+	case o.IgnoreHandled && (o.selectsFolders() || len(o.Needs) > 0 || o.Every != ""):
+		return usagef("--ignore-handled is for single files that arrive; with folders, --needs or --every, use --done")
 	case o.selectsFolders() && len(o.Needs) > 0:
 		return usagef("--match %s selects folders, which do not go with --needs; "+
 			"to wait for a marker, use --match MARKER --needs .", ShellWord(o.Match))

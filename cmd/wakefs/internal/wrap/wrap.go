@@ -45,6 +45,8 @@ type Options struct {
 	Done, Failed string   // the folders to which handled files move; see wake.Job
 	Expect       []string // the results without which a call fails
 
+	IgnoreHandled bool // //wake:ignore handled
+
 	With        []string // further local paths
 	Without     []string // globs for local paths that the command begins without
 	Home        string   // "lasting", the default, or "temporary"
