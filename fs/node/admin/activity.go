@@ -24,6 +24,7 @@ type (
 		// Asks says that it has asked for a person; see Function.Problems.
 		Asks           bool   `json:"asks,omitempty"`
 		RejectedInARow uint64 `json:"rejected_in_a_row,omitempty"`
+		NeedsPerson    bool   `json:"needs_person,omitempty"` // see Function.NeedsPerson
 		// Calls and Failed count the attempts of the last hour.
 		Calls   uint64    `json:"calls,omitempty"`
 		Failed  uint64    `json:"failed,omitempty"`

@@ -128,7 +128,8 @@ type (
 		Backlog    uint64    `json:"backlog"` // with the files that its passes have yet to queue
 		// Rejected counts those of Done whose files it has rejected.
 		Rejected uint64 `json:"rejected,omitempty"`
-		// RejectedInARow counts the files since its last success, or since `function dismiss`.
+		// RejectedInARow counts the files since its last success, or since `function dismiss`. It is
+		// 0 while none of the last three is still rejected.
 		RejectedInARow uint64 `json:"rejected_in_a_row,omitempty"`
 		// Unselected counts the events that were dropped because no rule of the live version selects
 		// their files, under this leader.
@@ -142,6 +143,8 @@ type (
 		// Strays has the first files that were probably meant for it, and have not woken it.
 		Strays     []Stray `json:"strays,omitempty"`
 		MoreStrays bool    `json:"more_strays,omitempty"`
+		// Attention has the function's entries of Status.Attention. A leader of release 0.9.0 omits it.
+		Attention []Problem `json:"attention,omitempty"`
 		// Problems are those for which it has said that it needs a person, oldest first.
 		Problems []triggers.Problem `json:"problems,omitempty"`
 		// Recall is set while its live version is one of a sample that can lose data.
@@ -258,6 +261,11 @@ type (
 		Installed *install.Origin `json:"installed,omitempty"` // nil if it has no lock
 	}
 )
+
+// NeedsPerson reports whether the status warns of the function, or its row has a fault of its own.
+func (f *Function) NeedsPerson() bool {
+	return len(f.Attention) > 0 || f.Missing || f.Unrunnable != "" || len(f.Strays) > 0
+}
 
 // MaxTokenLife is the longest time for which an unused token stays valid.
 const MaxTokenLife = 365 * 24 * time.Hour
@@ -404,8 +412,13 @@ type RunReport struct {
 	// matched files skipped because an event is already waiting
 	Waiting uint64 `json:"waiting"`
 	Next    bool   `json:"next,omitempty"` // the file goes before all others
-	// Unknown counts the files that a run over missing files has left out, for lack of a record.
+	// Unknown counts the files that a run by states has left out, for lack of a record.
 	Unknown uint64 `json:"unknown,omitempty"`
+	// MovedBack counts the matched files that such a run moves to the paths that they were sent to.
+	MovedBack uint64 `json:"moved_back,omitempty"`
+	// Left counts the files that have such a state and cannot be run, and FirstLeft is one of them.
+	Left      uint64 `json:"left,omitempty"`
+	FirstLeft string `json:"first_left,omitempty"`
 
 	// matched files that no rule of the function matches, and the first of them
 	OutsideRules      uint64 `json:"outside_rules,omitempty"`

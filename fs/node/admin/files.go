@@ -1,10 +1,13 @@
 package admin
 
 import (
+	"errors"
+	"slices"
 	"time"
 	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers"
 )
 
 // The calls about what has become of files. A leader of release 0.8.0 has none of them, and fails
@@ -16,6 +19,35 @@ const (
 	RunMissing        Stream[RunRequest, RunReport]            = "trigger.run-missing"
 	DismissRejections Method[FunctionRequest, None]            = "trigger.dismiss"
 )
+
+// A leader of release 0.9.0 lacks these too.
+const (
+	RunByState  Stream[StateRunRequest, RunReport] = "trigger.run-by-state"
+	DismissFile Method[DismissRequest, Outcome]    = "trigger.dismiss-file"
+)
+
+// StateRunRequest is the request of "trigger.run-by-state". Of the RunRequest, only Trigger, Over,
+// DryRun and Effects count.
+type StateRunRequest struct {
+	RunRequest
+	States  []fs.FileState `json:"states"`
+	Version string         `json:"version,omitempty"` // a prefix of the version that has made a file's last call
+}
+
+// CheckStates returns an error unless a run can choose files by each of the states.
+func CheckStates(states []fs.FileState) error {
+	cannotRun := func(s fs.FileState) bool { return s == fs.FileWaiting || !slices.Contains(fs.FileStates, s) }
+	if len(states) == 0 || slices.ContainsFunc(states, cannotRun) {
+		return errors.New("expected one or more of the states done, rejected, failed, missing, skipped and unknown")
+	}
+	return nil
+}
+
+// DismissRequest is the request of "trigger.dismiss-file". The response is what the file was before.
+type DismissRequest struct {
+	Trigger string `json:"trigger"`
+	Path    []byte `json:"path"` // the file's, or the one to which it was sent
+}
 
 // An Outcome is what has become of one file, or one quiet folder, at one function.
 type Outcome struct {
@@ -41,13 +73,27 @@ type Outcome struct {
 	Time    time.Time `json:"time,omitzero"`
 	Version string    `json:"version,omitempty"` // how the version of the function began in that call
 	Running bool      `json:"running,omitempty"` // it waits, and its call is under way
+
+	// SentTo is the path from which its call has moved a rejected file out of the rules.
+	SentTo string `json:"sent_to,omitempty"`
+	// Late is a file that has come after the call for this marker.
+	Late string `json:"late,omitempty"`
+	// Wait says why its event is not running. Only a request for one name sets it.
+	Wait triggers.WaitReason `json:"wait,omitzero"`
+
+	// These are only for FolderRequest.Related.
+	Head bool `json:"head,omitempty"` // the name is that of another part of this unit
+	Gone bool `json:"gone,omitempty"` // the file has been deleted, and Path was its last
 }
 
 // OutcomeOf converts what the metadata has found.
 func OutcomeOf(from *fs.Outcome) Outcome {
 	o := Outcome{
 		Path: from.Path, Folder: from.Attr.IsDir(), Function: from.Trigger, State: from.State, Cause: from.Cause,
-		Reason: from.Reason, Outside: from.Outside,
+		Reason: from.Reason, Outside: from.Outside, SentTo: from.SentTo, Head: from.IsHead, Gone: from.Gone,
+	}
+	if from.Stray != nil && !from.Outside {
+		o.Late = from.Stray.Path
 	}
 	if !utf8.ValidString(o.Path) {
 		o.RawPath = []byte(o.Path)
@@ -85,6 +131,8 @@ type (
 		Files  []Outcome               `json:"files,omitempty"` // those since the last report
 		Counts map[fs.FileState]uint64 `json:"counts"`          // of all files so far
 		Hidden uint64                  `json:"hidden"`          // the skipped ones with fs.CauseHidden
+		// UnknownOutside counts the unknown files that no rule selects.
+		UnknownOutside uint64 `json:"unknown_outside_rules,omitempty"`
 		// RejectedInARow is as in Function.
 		RejectedInARow uint64 `json:"rejected_in_a_row"`
 		Done           bool   `json:"done"`
@@ -99,9 +147,16 @@ type (
 		Names [][]byte `json:"names,omitempty"`
 		// Reader selects only the files that this user may find and read.
 		Reader *fs.Cred `json:"reader,omitempty"`
-		// Related adds the outcomes of durable watches, and those of the files in the folder that
-		// need one of Names as a mate.
+		// Related adds the outcomes of durable watches. It also makes each of Names stand for the file
+		// that was last sent to its path, and for the unit of which it is a part. A leader of release
+		// 0.9.0 knows only the mates in the same folder.
 		Related bool `json:"related,omitempty"`
+
+		// These are for a request without Names. A leader of release 0.9.0 ignores them.
+
+		Deep  bool   `json:"deep,omitempty"`  // include the subfolders
+		Step  int    `json:"step,omitempty"`  // look at no more entries than this; 0 for all
+		After []byte `json:"after,omitempty"` // begin after this path, which is relative to Folder
 	}
 	// FolderOutcomes is the response to "trigger.folder".
 	FolderOutcomes struct {
@@ -109,6 +164,8 @@ type (
 		// NeedPerson and Waiting count the files that have such an outcome, listed or not.
 		NeedPerson int `json:"need_person"`
 		Waiting    int `json:"waiting"`
+		// Next is the After of the next step, if more entries may follow. A step lists all that it counts.
+		Next []byte `json:"next,omitempty"`
 	}
 )
 

@@ -19,20 +19,18 @@ import (
 
 func (h *triggerHandlers) triggerActivity(ctx context.Context, _ struct{}) ([]admin.Activity, error) {
 	h.inherit(ctx)
-	list, err := h.functions(ctx)
+	list, err := h.rows(ctx)
+	if err == nil {
+		err = h.addStrays(ctx, list)
+	}
+
 	rows, now := make([]admin.Activity, len(list)), time.Unix(0, h.clock())
 	for i := range list {
-		t := &list[i]
+		f := &list[i]
 		rows[i] = admin.Activity{
-			Name: t.Name, State: functionState(t), Owner: t.Owner.UID, On: triggers.RuleTexts(t), Backlog: t.Stats.Backlog + h.unqueued(ctx, t.Name),
-			Dead: t.Stats.Dead, Refused: triggers.Refusal(t) != "", Unrunnable: h.unrunnable(t.Name),
-			RejectedInARow: t.Stats.RejectedInARow,
+			Name: f.Name, State: f.State, Owner: f.Owner, On: f.On, Backlog: f.Backlog, Dead: f.Dead, Refused: f.Refused != "",
+			Unrunnable: f.Unrunnable, Asks: len(f.Problems) > 0, RejectedInARow: f.RejectedInARow, NeedsPerson: f.NeedsPerson(),
 		}
-		problems, err := triggers.Problems(ctx, h.session, t)
-		if err != nil {
-			return nil, err
-		}
-		rows[i].Asks = len(problems) > 0
 		h.activity.Fill(&rows[i], now)
 	}
 	return rows, err

@@ -208,6 +208,7 @@ func (s *Server) calls() map[string]call {
 	serveOnLeader(r, admin.ShowFolder, s.files.folder)
 	serveOnLeader(r, admin.ListAside, s.files.aside)
 	serveOnLeader(r, admin.DismissRejections, s.files.dismiss)
+	serveOnLeader(r, admin.DismissFile, s.files.dismissFile)
 	serveOnLeader(r, admin.ListVersions, s.undo.versions)
 	serveOnLeader(r, admin.AddTokenWithTerms, s.tokens.tokenNew)
 	serveOnLeader(r, admin.AddTokenForFolder, s.tokens.tokenNew)
@@ -233,6 +234,7 @@ func (s *Server) streams() map[string]stream {
 		string(admin.ReadLogs):    s.triggers.triggerLogs,
 		string(admin.RunFunction): s.triggers.triggerRun,
 		string(admin.RunMissing):  s.files.runMissing,
+		string(admin.RunByState):  s.files.runByState,
 		string(admin.ListFiles):   s.files.list,
 		string(admin.Undo):        s.undo.undo,
 	}

@@ -100,6 +100,10 @@ var changes = map[string]func(request []byte) []any{
 	string(admin.RunMissing): fields(func(q *admin.RunRequest) []any {
 		return when(!q.DryRun, "function", q.Trigger, "over", q.Over)
 	}),
+	string(admin.RunByState): fields(func(q *admin.StateRunRequest) []any {
+		return when(!q.DryRun, "function", q.Trigger, "states", q.States, "version", q.Version, "over", q.Over)
+	}),
+	string(admin.DismissFile):       fields(func(q *admin.DismissRequest) []any { return []any{"function", q.Trigger, "path", string(q.Path)} }),
 	string(admin.DismissRejections): fields(func(q *admin.FunctionRequest) []any { return []any{"function", q.Trigger} }),
 	string(admin.Requeue):           fields(func(q *admin.RequeueRequest) []any { return []any{"function", q.Trigger, "drop", q.Drop} }),
 	string(admin.CancelCalls):       fields(func(q *admin.CancelRequest) []any { return []any{"function", q.Trigger} }),

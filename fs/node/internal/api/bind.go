@@ -126,7 +126,7 @@ func (s *Server) Bind(p Parts) {
 		session: p.Session, files: p.Files, output: p.Output, logs: &s.logs,
 		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,
 		activity: new(activity.Record), held: p.Meta.HeldFiles, installing: new(nameLocks), leading: p.Functions.Leading,
-		strayNotes: p.Meta.Strays, recalls: new(recallCache),
+		strayNotes: p.Meta.Strays, rejectionsStand: p.Meta.RejectionsStand, recalls: new(recallCache),
 		secrets: p.Functions.Secrets, grants: p.Grants, inheritance: new(inheritance),
 		awaitCaches: p.Meta.AwaitCaches, staged: &stagedBuilds{memory: p.SpareMemory},
 		installer: install.Installer{
@@ -137,7 +137,7 @@ func (s *Server) Bind(p Parts) {
 	s.files = fileHandlers{meta: p.Meta, triggers: &s.triggers, queueing: make(chan struct{}, 1)}
 	s.web = webHandlers{console: p.Console, users: p.Users}
 	s.undo = undoHandlers{
-		meta: p.Meta, triggers: &s.triggers, running: make(chan struct{}, 1), rehearsing: make(chan struct{}, 1),
+		meta: p.Meta, triggers: &s.triggers, files: &s.files, running: make(chan struct{}, 1), rehearsing: make(chan struct{}, 1),
 	}
 	s.upgrade = upgradeHandlers{meta: p.Meta, session: p.Session, reporter: &s.reporter}
 	s.quotas = quotaHandlers{meta: p.Meta, files: p.Files}

@@ -17,7 +17,7 @@ import (
 type fileHandlers struct {
 	meta     *meta.Node
 	triggers *triggerHandlers
-	queueing chan struct{} // holds a token during a run over missing files; capacity 1
+	queueing chan struct{} // holds a token during a run by states; capacity 1
 }
 
 // maxListedError bounds the error of a file in a list, in bytes. `function dead` has all of it.
@@ -27,21 +27,32 @@ const maxListedError = 1 << 10
 type live struct {
 	trigger fs.Trigger
 	isAhead func(*triggers.PassEntry) bool
+	now     int64
 }
 
 // liveOf must be called before the files are read. A file that a pass reaches in between then
 // counts as waiting, and never as missing.
 func (h *fileHandlers) liveOf(ctx context.Context, t *fs.Trigger) (*live, error) {
 	isAhead, err := h.triggers.dispatcher().AheadOfPasses(ctx, t)
-	return &live{*t, isAhead}, err
+	return &live{*t, isAhead, h.triggers.clock()}, err
 }
 
-// complete counts a file as waiting if a pass has yet to reach it.
-func (l *live) complete(o *fs.Outcome) {
-	getsNoEvent := o.Cause == fs.CauseHidden || (o.State == fs.FileWaiting && o.Cause != fs.CauseSchedule)
-	if !getsNoEvent && l.isAhead(&triggers.PassEntry{Path: o.Path, Attr: &o.Attr}) {
-		*o = fs.Outcome{Trigger: o.Trigger, Path: o.Path, Attr: o.Attr, State: fs.FileWaiting, Cause: fs.CausePass}
+// complete counts a file as waiting if a pass has yet to reach it, or if its head may be on its way.
+// It reports whether the file still has a state.
+func (l *live) complete(o *fs.Outcome) bool {
+	getsNoEvent := o.Gone || o.Cause == fs.CauseHidden || (o.State == fs.FileWaiting && o.Cause != fs.CauseSchedule)
+	isStray := o.Stray != nil && o.Outside
+
+	switch {
+	case !getsNoEvent && l.isAhead(&triggers.PassEntry{Path: o.Path, Attr: &o.Attr}):
+		*o = fs.Outcome{Trigger: o.Trigger, Path: o.Path, Attr: o.Attr, State: fs.FileWaiting, Cause: fs.CausePass, IsHead: o.IsHead}
+	case !isStray:
+	case !concerns(&l.trigger, o.Stray) || (o.Stray.Cause == fs.StrayTemporary && isYoung(o.Stray, l.now)):
+		o.State = ""
+	case isYoung(o.Stray, l.now):
+		o.State = fs.FileWaiting
 	}
+	return o.State != ""
 }
 
 func (h *fileHandlers) describe(from *fs.Outcome, underway map[fs.InvocationID]triggers.Underway) admin.Outcome {
@@ -100,13 +111,17 @@ func (h *fileHandlers) list(ctx context.Context, req []byte, w io.Writer) error 
 		return err
 	}
 
-	r := admin.FilesReport{Counts: make(map[fs.FileState]uint64), RejectedInARow: f.trigger.Stats.RejectedInARow}
+	r := admin.FilesReport{Counts: make(map[fs.FileState]uint64)}
+	if r.RejectedInARow, err = h.triggers.rejectedInARow(&f.trigger); err != nil {
+		return err
+	}
+
 	underway := h.triggers.dispatcher().Underway()
 	ownFiles := path.Join("/state", q.Trigger) + "/"
 	seen := 0
 	err = h.meta.OutcomesOf(ctx, q.Trigger, func(o *fs.Outcome) error {
-		f.complete(o)
-		if o.State == fs.FileDone && strings.HasPrefix(o.Path, ownFiles) { // it has woken itself
+		hasWokenItself := o.State == fs.FileDone && strings.HasPrefix(o.Path, ownFiles)
+		if !f.complete(o) || (hasWokenItself && o.State == fs.FileDone) {
 			return nil
 		}
 
@@ -115,7 +130,10 @@ func (h *fileHandlers) list(ctx context.Context, req []byte, w io.Writer) error 
 		if o.Cause == fs.CauseHidden {
 			r.Hidden++
 		}
-		if q.All || o.State.NeedsPerson() {
+		if o.State == fs.FileUnknown && o.Outside {
+			r.UnknownOutside++
+		}
+		if q.All || o.State.NeedsPerson() || o.Cause == fs.CauseHalfWritten {
 			r.Files = append(r.Files, h.describe(o, underway))
 		}
 		if len(r.Files) < listedAtOnce && seen%countedAtOnce != 0 {
@@ -132,74 +150,6 @@ func (h *fileHandlers) list(ctx context.Context, req []byte, w io.Writer) error 
 
 	r.Done = true
 	return writeLine(w, &r)
-}
-
-// maxFolderOutcomes bounds the response to "trigger.folder", whatever the number of functions.
-const maxFolderOutcomes = 8 * admin.MaxFolderNames
-
-// folder serves "trigger.folder".
-func (h *fileHandlers) folder(ctx context.Context, q admin.FolderRequest) (r admin.FolderOutcomes, err error) {
-	query := meta.FolderQuery{Folder: string(q.Folder), Reader: q.Reader, Heads: q.Related}
-	if !path.IsAbs(query.Folder) || path.Clean(query.Folder) != query.Folder || len(q.Names) > admin.MaxFolderNames {
-		return r, fs.Errorf("files", fs.KindInvalid, query.Folder, "expected a clean, absolute path, and at most %d names",
-			admin.MaxFolderNames)
-	}
-	for _, name := range q.Names {
-		query.Names = append(query.Names, string(name))
-	}
-
-	functions, err := h.allLive(ctx, q.Related)
-	if err != nil || len(functions) == 0 {
-		return r, err
-	}
-
-	underway := h.triggers.dispatcher().Underway()
-	var lastNeedy, lastWaiting string
-	err = h.meta.OutcomesIn(ctx, &query, func(o *fs.Outcome) error {
-		f := functions[o.Trigger]
-		if f == nil {
-			return nil
-		}
-		f.complete(o)
-
-		if o.State.NeedsPerson() && o.Path != lastNeedy {
-			r.NeedPerson++
-			lastNeedy = o.Path
-		}
-		if o.State == fs.FileWaiting && o.Path != lastWaiting {
-			r.Waiting++
-			lastWaiting = o.Path
-		}
-
-		isListed := query.Names != nil || (o.State.NeedsPerson() && r.NeedPerson <= admin.MaxFolderNames)
-		if isListed && len(r.Files) == maxFolderOutcomes && query.Names != nil {
-			return fs.Errorf("files", fs.KindTooBig, query.Folder, "too many functions handle these files; ask for fewer")
-		}
-		if isListed && len(r.Files) < maxFolderOutcomes {
-			r.Files = append(r.Files, h.describe(o, underway))
-		}
-		return nil
-	})
-	return r, err
-}
-
-// aside serves "trigger.aside".
-func (h *fileHandlers) aside(ctx context.Context, q admin.FolderRequest) (list admin.List[admin.AsideFolder], err error) {
-	folders, err := h.meta.AsideOf(ctx, string(q.Folder))
-	if err != nil {
-		return nil, err
-	}
-
-	for _, folder := range folders {
-		found, err := h.folder(ctx, admin.FolderRequest{Folder: []byte(folder), Reader: q.Reader})
-		if err != nil {
-			return nil, err
-		}
-		if found.NeedPerson > 0 {
-			list = append(list, admin.AsideFolder{Folder: []byte(folder), NeedPerson: found.NeedPerson})
-		}
-	}
-	return list, nil
 }
 
 // allLive returns the functions that have a live version by name, and perhaps the durable watches.
@@ -221,18 +171,4 @@ func (h *fileHandlers) allLive(ctx context.Context, withWatches bool) (map[strin
 		}
 	}
 	return byName, nil
-}
-
-// dismiss serves "trigger.dismiss".
-func (h *fileHandlers) dismiss(ctx context.Context, q admin.FunctionRequest) (none admin.None, err error) {
-	t, err := h.triggers.find(ctx, q.Trigger)
-	if err != nil {
-		return none, err
-	}
-	if err := triggers.DismissDiscards(ctx, h.triggers.session, &t, h.triggers.clock()); err != nil {
-		return none, err
-	}
-
-	_, err = h.triggers.propose(ctx, &fs.SetTrigger{Name: q.Trigger, Dismiss: true})
-	return none, err
 }

@@ -64,8 +64,7 @@ func (h *triggerHandlers) straysOf(ctx context.Context, t *fs.Trigger) (found []
 			return nil, fs.E("list", fs.KindCorrupt, name, d.Err)
 		}
 
-		isYoung := s.Cause != fs.StrayOtherCase && h.clock()-s.Time < int64(strayAge)
-		if isYoung || len(found) > maxStrays {
+		if isYoung(&s, h.clock()) || len(found) > maxStrays {
 			continue
 		}
 
@@ -85,6 +84,11 @@ func (h *triggerHandlers) straysOf(ctx context.Context, t *fs.Trigger) (found []
 		_, _ = h.session.Propose(ctx, &fs.Tx{Time: h.clock(), Ops: outdated}, fs.Accepted)
 	}
 	return found, nil
+}
+
+// isYoung reports whether a stray has not yet stayed for strayAge.
+func isYoung(s *fs.Stray, now int64) bool {
+	return s.Cause != fs.StrayOtherCase && s.Cause != fs.StrayLate && now-s.Time < int64(strayAge)
 }
 
 // concerns reports whether a stray is of interest under a function's present rules. An exclusion

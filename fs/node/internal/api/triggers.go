@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/activity"
+	"github.com/wakefs/wakefs/fs/node/internal/diagnosis"
 	"github.com/wakefs/wakefs/fs/node/internal/grants"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers"
@@ -41,6 +42,8 @@ type triggerHandlers struct {
 	inheritance *inheritance
 	recalls     *recallCache
 	strayNotes  func(trigger string, limit int) (map[string][]byte, error)
+
+	rejectionsStand func(trigger string) (bool, error) // see meta.Node.RejectionsStand
 }
 
 // functions returns all registrations except watches. One that has never been live gets the owner
@@ -81,12 +84,34 @@ func (h *triggerHandlers) rows(ctx context.Context) ([]admin.Function, error) {
 	}
 	rows := make([]admin.Function, len(list))
 	for i := range list {
-		rows[i] = h.rowOf(ctx, &list[i])
-		if err := h.addProblems(ctx, &rows[i], &list[i]); err != nil {
+		if rows[i], err = h.judgedRow(ctx, &list[i]); err != nil {
 			return nil, err
 		}
 	}
 	return rows, nil
+}
+
+// judgedRow returns a function's row, with all that says whether it needs a person.
+func (h *triggerHandlers) judgedRow(ctx context.Context, t *fs.Trigger) (row admin.Function, err error) {
+	row = h.rowOf(ctx, t)
+	if row.RejectedInARow, err = h.rejectedInARow(t); err != nil {
+		return row, err
+	}
+
+	err = h.addProblems(ctx, &row, t)
+	row.Attention = diagnosis.OfFunction(&row)
+	return row, err
+}
+
+// rejectedInARow implements admin.Function.RejectedInARow.
+func (h *triggerHandlers) rejectedInARow(t *fs.Trigger) (uint64, error) {
+	if t.Stats.RejectedInARow < fs.RejectionsToAlarm {
+		return t.Stats.RejectedInARow, nil
+	}
+	if stand, err := h.rejectionsStand(t.Name); !stand {
+		return 0, err
+	}
+	return t.Stats.RejectedInARow, nil
 }
 
 func (h *triggerHandlers) rowOf(ctx context.Context, t *fs.Trigger) admin.Function {
@@ -94,7 +119,7 @@ func (h *triggerHandlers) rowOf(ctx context.Context, t *fs.Trigger) admin.Functi
 		Name: t.Name, Version: t.Version, State: functionState(t), Refused: triggers.Refusal(t), Owner: t.Owner.UID,
 		Deployed: time.Unix(0, t.Deployed), Missing: triggers.IsMissing(t),
 		Queued: t.Stats.Queued, Done: t.Stats.Done, Failed: t.Stats.Failed, Dead: t.Stats.Dead, Backlog: t.Stats.Backlog,
-		Rejected: t.Stats.Rejected, RejectedInARow: t.Stats.RejectedInARow,
+		Rejected: t.Stats.Rejected,
 	}
 	if t.Deployed != 0 {
 		r.DeployedAt = r.Deployed
@@ -237,10 +262,10 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 	}
 	budget, capped := h.dispatcher().Budget(&t)
 	d := admin.FunctionDetail{
-		Function: h.rowOf(ctx, &t), Budget: admin.Budget{Budget: budget}, When: whenOf(&t), Next: h.nextOf(&t),
+		Budget: admin.Budget{Budget: budget}, When: whenOf(&t), Next: h.nextOf(&t),
 		Files: map[string]string{}, Group: t.Owner.GID,
 	}
-	if err := h.addProblems(ctx, &d.Function, &t); err != nil {
+	if d.Function, err = h.judgedRow(ctx, &t); err != nil {
 		return d, err
 	}
 	if len(capped) > 0 {

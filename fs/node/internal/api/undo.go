@@ -18,6 +18,7 @@ import (
 type undoHandlers struct {
 	meta       *meta.Node
 	triggers   *triggerHandlers
+	files      *fileHandlers
 	running    chan struct{} // has room for one run, since two would undo records out of order
 	rehearsing chan struct{} // has room for one dry run, which may take the memory of a large call
 }
@@ -96,6 +97,13 @@ func (h *undoHandlers) undo(ctx context.Context, req []byte, w io.Writer) error 
 		if p.Version, err = h.storedVersion(ctx, &q); err != nil {
 			return err
 		}
+	}
+	if q.Again {
+		idle, err := h.files.runIdleCalls(ctx, &q, p.Version)
+		if err != nil {
+			return err
+		}
+		p.Queued += idle
 	}
 	r.Done = true
 	return send(&p)

@@ -39,12 +39,23 @@ func Attention(f Facts) []admin.Problem {
 			"if that lasts, see the leader's log")
 	}
 	for i := range f.Functions {
-		d.checkRecall(&f.Functions[i])
-		d.checkOwnProblems(&f.Functions[i])
-		d.checkFunction(&f.Functions[i])
+		d.checkWholeFunction(&f.Functions[i])
 	}
 	d.checkQuotas() // last, since there may be more of them than a function is given
 	return d.found
+}
+
+// OfFunction returns the entries of Attention about one function. Their commands name no node.
+func OfFunction(f *admin.Function) []admin.Problem {
+	var d diagnosis
+	d.checkWholeFunction(f)
+	return d.found
+}
+
+func (d *diagnosis) checkWholeFunction(f *admin.Function) {
+	d.checkRecall(f)
+	d.checkOwnProblems(f)
+	d.checkFunction(f)
 }
 
 // checkFreeSpace goes by the figures of df. It also warns when the disks are full, so that the

@@ -114,7 +114,10 @@ func (d *diagnosis) add(kind, node, what, advice string, args ...string) *entry 
 	p := admin.Problem{Kind: kind, Node: node, What: strings.ReplaceAll(what, "\n", "; "), Advice: advice}
 	p.ID = path.Join(kind, node)
 	if len(args) > 0 {
-		p.Command = admin.CommandLine(append(args, "--data", d.Status.Data.Path)...)
+		if d.Status != nil {
+			args = append(args, "--data", d.Status.Data.Path)
+		}
+		p.Command = admin.CommandLine(args...)
 		p.Advice += " `" + p.Command + "`"
 	}
 	d.found = append(d.found, p)

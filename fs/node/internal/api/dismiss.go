@@ -1,0 +1,101 @@
+package api
+
+import (
+	"context"
+	"path"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+// dismiss serves "trigger.dismiss".
+func (h *fileHandlers) dismiss(ctx context.Context, q admin.FunctionRequest) (none admin.None, err error) {
+	t, err := h.triggers.find(ctx, q.Trigger)
+	if err != nil {
+		return none, err
+	}
+	if err := triggers.DismissDiscards(ctx, h.triggers.session, &t, h.triggers.clock()); err != nil {
+		return none, err
+	}
+
+	_, err = h.triggers.propose(ctx, &fs.SetTrigger{Name: q.Trigger, Dismiss: true})
+	return none, err
+}
+
+// dismissFile serves "trigger.dismiss-file". It returns the outcome that the file had.
+func (h *fileHandlers) dismissFile(ctx context.Context, q admin.DismissRequest) (admin.Outcome, error) {
+	p, err := cleanPath("dismiss", q.Path)
+	if err != nil {
+		return admin.Outcome{}, err
+	}
+	f, err := h.findLive(ctx, q.Trigger)
+	if err != nil {
+		return admin.Outcome{}, err
+	}
+
+	first, err := h.outcomeOf(ctx, f, p)
+	switch {
+	case err != nil:
+		return admin.Outcome{}, err
+	case first == nil:
+		return admin.Outcome{}, fs.Errorf("dismiss", fs.KindNotFound, p,
+			"%s has no record of a file at this path; see `%s`", q.Trigger, admin.CommandLine("function", "files", q.Trigger))
+	case first.State == fs.FileWaiting:
+		return admin.Outcome{}, fs.Errorf("dismiss", fs.KindInvalid, p,
+			"the file still waits for its call; see `%s`", admin.CommandLine("function", "why", p))
+	}
+
+	// A file may have several dead letters, and a rejection behind those.
+	for o := first; err == nil && o != nil && o.Path == first.Path && isDismissable(o); {
+		if err = h.endAlarm(ctx, o); err != nil || o.Event == nil {
+			break
+		}
+		o, err = h.outcomeOf(ctx, f, p)
+	}
+	return admin.OutcomeOf(first), err
+}
+
+func isDismissable(o *fs.Outcome) bool {
+	if o.Gone {
+		return o.State == fs.FileFailed
+	}
+	return o.State.NeedsPerson() || o.State == fs.FileUnknown || o.Cause == fs.CauseHalfWritten
+}
+
+func (h *fileHandlers) endAlarm(ctx context.Context, o *fs.Outcome) error {
+	tx := &fs.Tx{Time: h.triggers.clock()}
+	if !o.Gone {
+		tx.Pre = []fs.Pre{{Kind: fs.PreVersion, Ino: o.Attr.Ino, Version: o.Attr.Version}}
+	}
+
+	tx.Ops = []fs.Op{&fs.SetTrigger{Name: o.Trigger, Dismiss: true, File: o.Path}}
+	if o.Event != nil && o.Event.Event.Type == fs.EventArrive { // the letter of a moved folder has other files too
+		tx.Ops[0] = &fs.Requeue{IDs: []fs.InvocationID{o.Event.ID}, Drop: true, Skip: fs.SkipByPerson}
+	}
+
+	_, err := h.triggers.session.Propose(ctx, tx, fs.Committed)
+	if fs.KindOf(err) == fs.KindConflict {
+		return fs.Errorf("dismiss", fs.KindConflict, o.Path, "the file has just changed; look at it again")
+	}
+	return err
+}
+
+// outcomeOf returns what a function has made of the file that was sent to a path, or nil.
+func (h *fileHandlers) outcomeOf(ctx context.Context, f *live, p string) (found *fs.Outcome, err error) {
+	query := meta.FolderQuery{Folder: path.Dir(p), Names: []string{path.Base(p)}, Heads: true}
+	var all []fs.Outcome
+	err = h.meta.OutcomesIn(ctx, &query, func(o *fs.Outcome) error {
+		all = append(all, *o)
+		return nil
+	})
+
+	if at := slices.IndexFunc(all, func(o fs.Outcome) bool { return o.Trigger == f.trigger.Name }); at >= 0 {
+		if found = &all[at]; f.complete(found) {
+			return found, err
+		}
+	}
+	return nil, err
+}
