@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 
 	"github.com/dustin/go-humanize"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/script"
 )
 
 func newFunctionFiles() *cobra.Command {
@@ -31,8 +29,8 @@ has. It includes the files that have been moved since their calls, as by --done 
   waiting   its call is still to come, or under way
   rejected  the function has refused the file
   failed    all attempts have failed, and the event is a dead letter
-  missing   no call has handled the file, and none is queued
-  skipped   its event was dropped, its call was undone, or the function has written it
+  missing   no call has handled the file, or a part of its unit, and none is queued
+  skipped   it was dismissed, dropped, undone or moved away, or the function has written it
   unknown   the file is older than the function, or than its records
 
 Rejected, failed and missing files need a person. So does a function of which "status --check" or
@@ -51,11 +49,8 @@ Rejected, failed and missing files need a person. So does a function of which "s
 			if err != nil {
 				return err
 			}
-			trouble, err := troubleOf(cmd.Context(), a[0], last.Counts[fs.FileFailed])
+			trouble, err := troubleOf(cmd.Context(), a[0], &last)
 			n := needingPerson(&last)
-			if check && n == 0 && trouble == "" && err == nil {
-				trouble, err = warningsOf(cmd.Context(), a[0])
-			}
 			fmt.Fprint(printable(cmd.ErrOrStderr()), strings.TrimPrefix(trouble, "\n"))
 
 			switch {
@@ -153,9 +148,15 @@ func (p *fileArray) end(out *bytes.Buffer, _ *admin.FilesReport) {
 type fileLines struct {
 	function    string
 	onlyTrouble bool
+	listed      bool // it has printed a file
 }
 
 func (p *fileLines) file(out *bytes.Buffer, o *admin.Outcome) error {
+	if p.onlyTrouble && !o.State.NeedsPerson() {
+		return nil
+	}
+	p.listed = true
+
 	const indent = "\n          "
 	reason, _, _ := strings.Cut(reasonOf(o), "\n")
 	_, err := fmt.Fprintf(out, "%-8s  %s%s%s%s%s\n", o.State, readable(o.ExactPath()), indent, reason, indent, nextStep(o))
@@ -167,7 +168,7 @@ func (p *fileLines) end(out *bytes.Buffer, r *admin.FilesReport) {
 	if p.onlyTrouble && !hasTrouble {
 		return
 	}
-	if hasTrouble {
+	if p.listed {
 		fmt.Fprintln(out)
 	}
 	if r.RejectedInARow >= fs.RejectionsToAlarm {
@@ -189,100 +190,21 @@ func (p *fileLines) end(out *bytes.Buffer, r *admin.FilesReport) {
 	}
 	fmt.Fprintf(out, "%s: %s\n", plural(int(total), "file", "files"), strings.Join(counts, ", "))
 
+	if r.Counts[fs.FileRejected] > 0 {
+		fmt.Fprintf(out, "If the fault was the function's, correct it, and then: %s\nTo accept a rejection: %s FILE\n",
+			commandLine("function", "run", p.function, "--state", "rejected"), commandLine("function", "dismiss", p.function))
+	}
 	if r.Hidden > 0 {
 		fmt.Fprintf(out, "%s in a folder that the function's owner may not list; --json names them.\n",
 			plural(int(r.Hidden), "skipped file is", "skipped files are"))
 	}
-	printUnknown(out, p.function, r.Counts[fs.FileUnknown])
+	printUnknown(out, p.function, r.Counts[fs.FileUnknown]-r.UnknownOutside)
 }
 
 func printUnknown(out io.Writer, function string, n uint64) {
 	if n > 0 && !strings.HasPrefix(function, watchPrefix) {
-		fmt.Fprintf(out, "No record says whether %s handled. To run files anyway: %s --over GLOB\n",
-			plural(int(n), "unknown file was", "unknown files were"), commandLine("function", "run", function))
-	}
-}
-
-// causeTexts words the causes of states.
-var causeTexts = map[fs.StateCause]string{
-	fs.CauseWriting:    "a program has it open for writing",
-	fs.CauseFolder:     "it has come in a folder, whose files are being queued",
-	fs.CausePass:       "a pass has yet to reach it",
-	fs.CauseSchedule:   "the next scheduled pass takes it",
-	fs.CauseDropped:    "its event was dropped with `wakefs function drop`",
-	fs.CauseUndone:     "the call has been undone",
-	fs.CauseOwn:        "the function made this change itself, and ignores its own changes (//wake:ignore own)",
-	fs.CauseHidden:     "the function's owner may not list a folder on its path",
-	fs.CauseChanged:    "it has changed since its last call",
-	fs.CauseUnfinished: "its writer broke off, so it has not arrived",
-}
-
-// reasonOf says why a file has its state. It is empty if the state says all.
-func reasonOf(o *admin.Outcome) string {
-	switch {
-	case o.Cause != "":
-		return causeTexts[o.Cause]
-	case o.State == fs.FileRejected:
-		return readable(o.Reason)
-	case o.State == fs.FileFailed:
-		return o.Error
-	case o.State == fs.FileMissing:
-		return "no call has handled it, and none is queued"
-	case o.State == fs.FileUnknown:
-		return "it is older than the function or its records, so it may have been handled"
-	}
-	return ""
-}
-
-// watchPrefix begins the name under which a durable watch has its files listed.
-const watchPrefix = "watch:"
-
-// nextStep says what a person can do about a file. It is empty if there is nothing to do.
-func nextStep(o *admin.Outcome) string {
-	event := strconv.FormatUint(uint64(o.Invocation), 10)
-	retry := commandLine("function", "retry", o.Function, event)
-	watch, isWatch := strings.CutPrefix(o.Function, watchPrefix)
-	if isWatch {
-		retry = commandLine("watch", "retry", watch, event)
-	}
-
-	switch {
-	case o.State == fs.FileRejected && o.Outside:
-		return "send a corrected file to its first folder, and delete this one; its call: " +
-			commandLine("function", "show", event)
-	case o.State == fs.FileRejected:
-		return "correct it and send it again, or delete it; its call: " + commandLine("function", "show", event)
-	case o.Unfinished:
-		return "write it again, or take it as it is: " + retry
-	case o.State == fs.FileFailed:
-		return "correct the cause, and then: " + retry
-	case o.State == fs.FileMissing:
-		return "to run it: " + commandLine("function", "run", o.Function, "--missing")
-	case isWatch:
-	case o.State == fs.FileUnknown, o.Cause == fs.CauseDropped, o.Cause == fs.CauseUndone:
-		glob := script.LiteralGlob(o.ExactPath())
-		if o.Folder {
-			glob += "/"
-		}
-		return "to run it anyway: " + commandLine("function", "run", o.Function, "--over", glob)
-	}
-	return ""
-}
-
-func newFunctionDismiss() *cobra.Command {
-	return &cobra.Command{
-		Use:   "dismiss NAME",
-		Short: "End the warning that a function rejects or discards its files",
-		Long: `End the warning that a function has rejected its last three files. The files stay rejected, and
-three further rejections in a row warn again. The warning also ends when a file succeeds.
-
-It also ends the warning that a command removes its files and leaves nothing of them in wakefs.
-That one does not return until the function is deployed again.`,
-		Args: args(cobra.ExactArgs(1)),
-		RunE: func(cmd *cobra.Command, a []string) error {
-			_, err := call(cmd.Context(), admin.DismissRejections, admin.FunctionRequest{Trigger: a[0]})
-			return explainNoRecords(err)
-		},
+		fmt.Fprintf(out, "No record says whether %s handled. To run such files anyway: %s\n",
+			plural(int(n), "unknown file was", "unknown files were"), commandLine("function", "run", function, "--state", "unknown"))
 	}
 }
 

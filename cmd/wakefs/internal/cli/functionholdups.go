@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
@@ -43,35 +44,31 @@ func printTrouble(out io.Writer, f *admin.Function) {
 	printStrays(out, f)
 }
 
-// troubleOf returns what `function list` says about a function that needs a person, or "". failed
-// is the number of its failed files.
-func troubleOf(ctx context.Context, function string, failed uint64) (string, error) {
+// troubleOf returns why a function needs a person, or "". It leaves out what the list of its files
+// has said.
+func troubleOf(ctx context.Context, function string, files *admin.FilesReport) (string, error) {
 	list, err := call(ctx, admin.ListFunctions, admin.None{})
 	at := slices.IndexFunc(list, isNamed(function))
 	if err != nil || at < 0 { // a watch is not in the list
 		return "", err
 	}
 
+	f := list[at]
+	needsPerson := f.NeedsPerson()
+	if needingPerson(files) > 0 {
+		f.Strays = nil
+	}
+
 	var text strings.Builder
-	printTrouble(&text, &list[at])
-	if dead := list[at].Dead; dead > failed { // that of a schedule or a removal has no file
+	printTrouble(&text, &f)
+	if f.Dead > files.Counts[fs.FileFailed] { // that of a schedule or a removal has no file
 		fmt.Fprintf(&text, "\n%s has %s, and not each is listed as a file; see `%s`\n", readable(function),
-			plural(int(dead), "dead letter", "dead letters"), commandLine("function", "dead", function))
+			plural(int(f.Dead), "dead letter", "dead letters"), commandLine("function", "dead", function))
 	}
-	return text.String(), nil
-}
-
-// warningsOf returns what `status --check` says about a function, or "".
-func warningsOf(ctx context.Context, function string) (text string, err error) {
-	st, err := call(ctx, admin.GetStatus, admin.None{})
-	if err == nil && noLeader(&st) {
-		return "", errNoLeader
-	}
-
-	for _, p := range st.Attention {
-		if p.Function == function || p.Kind == admin.WarningFunctionsUnknown {
-			text += p.String() + "\n"
+	if text.Len() == 0 && needsPerson && needingPerson(files) == 0 {
+		for _, p := range f.Attention {
+			fmt.Fprintln(&text, p)
 		}
 	}
-	return text, err
+	return text.String(), nil
 }

@@ -146,10 +146,10 @@ and work in steps.
 
 A file counts as still open if the kernel takes over two seconds to report its last close.
 
-With --file, wait only for the calls for the file that was sent to that path, even if they have
-moved or removed it. The exit code is 0 only if the file is done. If it is rejected, has failed, or
-gets no call, the command prints the reason and exits with 7. It does not wait for the calls that
-the file's results or its new name cause.`,
+With --file, wait only for the calls for the file that was sent to that path, wherever they have
+moved it, and even if they have removed it. The exit code is 0 only if the file is done. If it is
+rejected, has failed, or gets no call, the command prints the reason and exits with 7. This covers
+the functions with ready or arrive, and not the calls that the file's results cause.`,
 		Example: `  cp *.jpg mnt/photos/ && wakefs function wait thumbnail && ls mnt/photos/thumbs
   cp a.csv mnt/inbox/ && wakefs function wait --file mnt/inbox/a.csv && cat mnt/json/a.json`,
 		Args: args(cobra.MaximumNArgs(1)),

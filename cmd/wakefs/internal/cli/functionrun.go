@@ -13,24 +13,28 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
 func newTriggerRun() *cobra.Command {
 	var q admin.RunRequest
-	var since string
+	var since, version string
+	var states []string
 	var asJSON, missing bool
 	cmd := &cobra.Command{
-		Use:   "run NAME [--over GLOB | --missing | --now FILE]",
+		Use:   "run NAME [--over GLOB | --state STATES | --now FILE]",
 		Short: "Run a function over existing files, or a scheduled function now",
 		Long: `Run a function over existing files. This counts them, and begins a pass that gives each an
 event as if it had just arrived. New files go first. Files that already have a waiting event are
 skipped. The pass outlasts this command and a restart; "function list" shows its progress, and
 "function cancel --over" ends it.
 
-With --missing, it runs only the files that "function files" lists as missing, and never one that
-may have been handled. --over then narrows these.
+With --state, it runs only the files that "function files" lists in those states. --over and
+--version then narrow these. A rejected file that its call has moved aside, as with --failed, is
+moved back to where it was sent. --missing is --state missing, and never runs a file that may have
+been handled.
 
 With --now, one file becomes the function's next, whatever else waits.
 
@@ -46,6 +50,7 @@ Without --over, a scheduled function runs once, as if it were due.`,
   wakefs function run thumbnail --over '/photos/**' --since 24h
   wakefs function run thumbnail --over '/photos/**' --since 1f0c36d2
   wakefs function run thumbnail --missing
+  wakefs function run thumbnail --state rejected,failed --version 1f0c36d2
   wakefs function run thumbnail --now /photos/2019/wedding.jpg`,
 		Args: args(func(cmd *cobra.Command, a []string) error {
 			if q.Now && q.Over == "" {
@@ -64,11 +69,14 @@ Without --over, a scheduled function runs once, as if it were due.`,
 			if q.Effects && !q.DryRun {
 				return usagef("--effects requires --dry-run")
 			}
-			if missing && (q.Now || since != "" || q.After != "") {
-				return usagef("--missing cannot be combined with --now, --since or --after")
-			}
 			if missing {
-				return runMissing(cmd, q, asJSON)
+				states = append(states, string(fs.FileMissing))
+			}
+			if len(states) > 0 || version != "" || cmd.Flags().Changed("state") {
+				if q.Now || since != "" || q.After != "" {
+					return usagef("--state, --missing and --version cannot be combined with --now, --since or --after")
+				}
+				return runByState(cmd, q, states, version, asJSON)
 			}
 			if since != "" {
 				if t, ok := parseSince(since, time.Now()); ok {
@@ -88,7 +96,7 @@ Without --over, a scheduled function runs once, as if it were due.`,
 					return err
 				}
 			}
-			last, err := runOver(cmd.Context(), cmd.OutOrStdout(), admin.RunFunction, q, asJSON || byHand && !q.Effects)
+			last, err := runOver(cmd.Context(), cmd.OutOrStdout(), admin.RunFunction, q, &q, asJSON || byHand && !q.Effects)
 			warnOutsideRules(cmd.ErrOrStderr(), &last, &q)
 			if err != nil {
 				if last.Last != "" && !byHand {
@@ -120,10 +128,12 @@ Without --over, a scheduled function runs once, as if it were due.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&q.Over, "over", "",
-		"which files: a glob of absolute paths, ** crosses directories; required without --missing or a schedule")
+		"which files: a glob of absolute paths, ** crosses directories; required without --state or a schedule")
 	f.StringVar(&since, "since", "",
 		"only files changed since: a date, a time (RFC 3339), an age such as 24h; or a version, for the files it may have handled")
 	f.StringVar(&q.After, "after", "", "start after this path")
+	f.StringSliceVar(&states, "state", nil, "only the files in these states: rejected, failed, missing, unknown, skipped or done")
+	f.StringVar(&version, "version", "", "with --state: only the files whose last call this version has made")
 	f.BoolVar(&missing, "missing", false, "only the files that no call has handled")
 	f.BoolVar(&q.Now, "now", false, "handle one file before all that wait")
 	f.BoolVar(&q.DryRun, "dry-run", false, "print the files it would run on, and queue nothing")
@@ -131,31 +141,6 @@ Without --over, a scheduled function runs once, as if it were due.`,
 		"with --dry-run: call the function on each, and print its changes without committing them")
 	f.BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
-}
-
-// runMissing implements --missing.
-func runMissing(cmd *cobra.Command, q admin.RunRequest, asJSON bool) error {
-	out := cmd.OutOrStdout()
-	last, err := runOver(cmd.Context(), out, admin.RunMissing, q, asJSON)
-	if err != nil {
-		return explainNoRecords(err)
-	}
-
-	warnOfScripts(cmd, q.Trigger)
-	if asJSON {
-		return printJSON(out, last)
-	}
-
-	if last.Matched == 0 {
-		fmt.Fprintln(out, "no file is missing")
-	} else {
-		printRun(out, &last, &q)
-	}
-	if changed := last.Matched - last.Queued; changed > 0 && !q.DryRun {
-		fmt.Fprintf(out, "%s meanwhile; repeat the command to look again\n", plural(int(changed), "file has changed", "files have changed"))
-	}
-	printUnknown(out, q.Trigger, last.Unknown)
-	return nil
 }
 
 // checkScheduled fails unless the function has a schedule, and so can run without files.
@@ -218,13 +203,14 @@ func isVersion(s string) bool {
 	return len(s) >= 4 && len(s) <= 64 && strings.Trim(s, "0123456789abcdef") == ""
 }
 
-func runOver(ctx context.Context, out io.Writer, method admin.Stream[admin.RunRequest, admin.RunReport],
-	q admin.RunRequest, quiet bool,
+// runOver sends a request, of which q is the whole or a part, and prints its progress.
+func runOver[Q any](ctx context.Context, out io.Writer, method admin.Stream[Q, admin.RunReport], request Q,
+	q *admin.RunRequest, quiet bool,
 ) (admin.RunReport, error) {
 	var last admin.RunReport
 	progress := newProgress(quiet || q.DryRun)
 	defer progress.clear()
-	err := stream(ctx, method, q, func(report admin.RunReport) error {
+	err := stream(ctx, method, request, func(report admin.RunReport) error {
 		if quiet { // collect them to print at the end
 			report.Paths = append(last.Paths, report.Paths...)
 			report.Previews = append(last.Previews, report.Previews...)

@@ -10,17 +10,14 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
-	"github.com/wakefs/wakefs/triggers/script"
-	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// This file is `function wait --file`. It asks what `function why` asks, until no call is to come.
+// This file is `function wait --file`. It reads the states of `function why`, until no call is to come.
 
 const (
 	firstFilePoll = 10 * time.Millisecond // doubles up to lastFilePoll
 	lastFilePoll  = 500 * time.Millisecond
-	// An inquiry reads the queue, so beside a backlog it gets only 1/filePollShare of the time.
+	// The leader serves one inquiry at a time, so each gets only 1/filePollShare of the time.
 	filePollShare = 10
 )
 
@@ -33,22 +30,26 @@ func waitForFile(ctx context.Context, out io.Writer, q admin.WaitRequest, name s
 	}
 	q.File = admin.RawPath(at.path)
 
-	list, pending, err := awaitOutcomes(ctx, q)
+	i, pending, err := awaitOutcomes(ctx, q)
 	if err != nil {
 		return err
 	}
+	list, _ := i.awaited(q.Trigger)
 	if len(list) == 0 {
-		return &exitError{exitAttention, fmt.Errorf("no rule%s selects %s; see `wakefs function list`",
+		return &exitError{exitAttention, fmt.Errorf("no rule%s with ready or arrive selects %s; see `wakefs function list`",
 			ofFunction(q.Trigger), readable(at.path))}
 	}
-
-	list = slices.DeleteFunc(list, func(o outcome) bool { return o.label() == triggers.ResultDone })
-	if len(list) == 0 {
+	isDone := func(o outcome) bool { return o.FileState == fs.FileDone }
+	if len(slices.DeleteFunc(list, isDone)) == 0 {
 		_, err := call(ctx, admin.AwaitIdle, q) // again, so that every mount shows the results
 		return err
 	}
 
-	if err := printOutcomes(out, list); err != nil {
+	if err := i.explain(ctx); err != nil {
+		return err
+	}
+	list, _ = i.awaited(q.Trigger)
+	if err := printOutcomes(out, slices.DeleteFunc(list, isDone)); err != nil {
 		return err
 	}
 	if pending {
@@ -64,9 +65,9 @@ func ofFunction(name string) string {
 	return " of " + readable(name)
 }
 
-// awaitOutcomes returns the outcomes of q.File once no call is to come for it, or with pending
+// awaitOutcomes returns the inquiry about q.File once no call is to come for it, or with pending
 // after q.Timeout.
-func awaitOutcomes(ctx context.Context, q admin.WaitRequest) (list []outcome, pending bool, err error) {
+func awaitOutcomes(ctx context.Context, q admin.WaitRequest) (i *inquiry, pending bool, err error) {
 	deadline := time.Now().Add(q.Timeout)
 	if _, err := call(ctx, admin.AwaitIdle, q); err != nil {
 		return nil, false, err
@@ -74,15 +75,15 @@ func awaitOutcomes(ctx context.Context, q admin.WaitRequest) (list []outcome, pe
 
 	for pause := firstFilePoll; ; pause = min(2*pause, lastFilePoll) {
 		began := time.Now()
-		i, err := inquire(ctx, string(q.File))
+		i, err = inquire(ctx, string(q.File))
 		if err != nil {
 			return nil, false, err
 		}
 
-		list, pending = i.awaited(q.Trigger)
+		_, pending = i.awaited(q.Trigger)
 		left := time.Until(deadline)
 		if !pending || left <= 0 {
-			return list, pending, nil
+			return i, pending, nil
 		}
 		if err := fs.Sleep(ctx, min(max(pause, filePollShare*time.Since(began)), left)); err != nil {
 			return nil, false, err
@@ -90,27 +91,22 @@ func awaitOutcomes(ctx context.Context, q admin.WaitRequest) (list []outcome, pe
 	}
 }
 
-// awaited returns the outcomes at one function, or at all that handle new files if name is empty.
+// awaited returns the outcomes at one function, or at all with ready or arrive if name is empty.
 // pending says that a call is still to come, of a function that can run.
 func (i *inquiry) awaited(name string) (list []outcome, pending bool) {
 	for _, o := range i.outcomes() {
 		f := &i.functions[slices.IndexFunc(i.functions, isNamed(o.Trigger))]
-		if isAwaited := o.Trigger == name || name == "" && o.State != "excluded" && i.handlesNewFiles(f); !isAwaited {
-			continue
-		}
+		_, hasRecord := i.records[f.Name]
+		covers, _ := i.covered(f)
 
-		list = append(list, o)
-		waits := o.FileState == fs.FileWaiting || o.FileState == "" && o.State == "waiting"
-		pending = pending || o.State == "running" || waits && f.State == admin.StateLive
+		isAwaited := (hasRecord || covers) && i.recordsArrivals(f)
+		if name != "" {
+			isAwaited = f.Name == name && (hasRecord || i.recordsArrivals(f))
+		}
+		if isAwaited {
+			list = append(list, o)
+			pending = pending || o.State == "running" || (o.FileState == fs.FileWaiting && f.State == admin.StateLive)
+		}
 	}
 	return list, pending
-}
-
-// handlesNewFiles reports whether a function has a rule that an upload can wake. A schedule has
-// none, and a watch has no rules here.
-func (i *inquiry) handlesNewFiles(f *admin.Function) bool {
-	rules, _ := i.rulesOf(f)
-	return slices.ContainsFunc(rules, func(r *script.Rule) bool {
-		return slices.Contains(r.Events, wake.Arrive) || slices.Contains(r.Events, wake.Close) || slices.Contains(r.Events, wake.Create)
-	})
 }

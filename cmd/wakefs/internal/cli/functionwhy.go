@@ -30,8 +30,9 @@ func newTriggerWhy() *cobra.Command {
 		Long: `Show what each function did with a file, or why it did nothing. FILE is a path in the file
 system, as in a rule, or a path in a mount.
 
-The states are those of "function files". For a file that no longer exists or has no record, and
-for events other than arrivals, it shows the last attempt in the function's log.`,
+The states are those of "function files". FILE may be the path to which a file was sent, even if
+the file has been moved or deleted since. It may also be any part of a unit, such as a mate. For
+events other than arrivals, this shows the last attempt in the function's log.`,
 		Example:           "  wakefs function why /inbox/people.csv\n  wakefs function why mnt/inbox/people.csv",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
@@ -41,6 +42,9 @@ for events other than arrivals, it shows the last attempt in the function's log.
 				return err
 			}
 			i, err := inquire(cmd.Context(), at.path)
+			if err == nil {
+				err = i.explain(cmd.Context())
+			}
 			if err != nil {
 				return err
 			}
@@ -69,9 +73,11 @@ type outcome struct {
 	State      string `json:"state"`
 	Invocation uint64 `json:"invocation,omitempty"`
 	Reason     string `json:"reason"`
-	// FileState is the state in `function files`, if the file has one. For a file that has left its
-	// path, it is set if State is "done" although the file is not.
-	FileState fs.FileState `json:"file_state,omitempty"`
+	// FileState is the state in `function files`, if the file has one.
+	FileState fs.FileState  `json:"file_state,omitempty"`
+	Cause     fs.StateCause `json:"cause,omitempty"`
+	// Path is that of the file which has the state, if that has moved or is the head of the unit.
+	Path string `json:"path,omitempty"`
 }
 
 // label is the word that is printed for the state.
@@ -93,99 +99,54 @@ func printOutcomes(out io.Writer, list []outcome) error {
 // inquiry collects what a node knows about a file.
 type inquiry struct {
 	path      string
-	isUnit    bool // path is a folder that the function in question handles as a whole
 	functions []admin.Function
-	waiting   []admin.Invocation
 	records   map[string]admin.Outcome // by function, of those at which the file has a state
-	traces    map[string]admin.Trace   // by function, of those whose records say nothing
+
+	// These only explain the states.
+	waiting []admin.Invocation
+	traces  map[string]admin.Trace // by function, of those whose records say nothing
 }
 
 // whyLimit is how many waiting events are examined for the reason of a wait.
 const whyLimit = 10_000
 
-// inquire asks about a path from the root of the file system.
+// inquire asks for the states of the file that was sent to a path from the root of the file system.
 func inquire(ctx context.Context, file string) (_ *inquiry, err error) {
-	i := &inquiry{path: file}
+	i := &inquiry{path: file, records: map[string]admin.Outcome{}}
 	if i.functions, err = call(ctx, admin.ListFunctions, admin.None{}); err != nil {
 		return nil, err
 	}
-	list, err := admin.ReadWaiting(admin.WaitingRequest{Limit: whyLimit}, caller(ctx, admin.ListWaiting))
-	if err != nil {
+
+	q := admin.FolderRequest{Folder: []byte(path.Dir(file)), Names: [][]byte{[]byte(path.Base(file))}, Related: true}
+	found, err := call(ctx, admin.ShowFolder, q)
+	if err != nil && fs.KindOf(err) != fs.KindUnsupported { // a leader of release 0.8.0
 		return nil, err
 	}
-	i.waiting = list.Invocations
 
-	if err := i.readRecords(ctx); err != nil {
-		return nil, err
-	}
-	return i, i.search(ctx)
-}
-
-// readRecords collects the states of the file, and of the quiet folders that it is a part of.
-func (i *inquiry) readRecords(ctx context.Context) error {
-	i.records = map[string]admin.Outcome{}
-	byPath := map[string][]admin.Outcome{}
-	paths := []string{i.path}
-	for k := range i.functions {
-		paths = append(paths, i.about(&i.functions[k]).path)
-	}
-	for _, p := range paths {
-		if _, asked := byPath[p]; !asked {
-			q := admin.FolderRequest{Folder: []byte(path.Dir(p)), Names: [][]byte{[]byte(path.Base(p))}, Related: true}
-			found, err := call(ctx, admin.ShowFolder, q)
-			if err != nil && fs.KindOf(err) != fs.KindUnsupported { // a leader of release 0.8.0
-				return err
-			}
-			byPath[p] = found.Files
-		}
-	}
-
-	for _, o := range byPath[i.path] {
+	for _, o := range slices.Backward(found.Files) { // one of release 0.9.0 may add a head to the file's own
+		i.records[o.Function] = o
 		if strings.HasPrefix(o.Function, watchPrefix) && !slices.ContainsFunc(i.functions, isNamed(o.Function)) {
 			i.functions = append(i.functions, admin.Function{Name: o.Function})
 		}
 	}
-	for k := range i.functions {
-		f := &i.functions[k]
-		found := byPath[i.about(f).path] // the file's own come first
-		if at := slices.IndexFunc(found, func(o admin.Outcome) bool { return o.Function == f.Name }); at >= 0 {
-			i.records[f.Name] = found[at]
-		}
-	}
-	return nil
+	return i, nil
 }
 
 func isNamed(name string) func(admin.Function) bool {
 	return func(f admin.Function) bool { return f.Name == name }
 }
 
-// about returns the inquiry for one function. That is about the folder of the file, if the function
-// waits for that folder to go quiet.
-func (i *inquiry) about(f *admin.Function) *inquiry {
-	var spec script.Spec
-	rules, _ := i.rulesOf(f)
-	for _, rule := range rules {
-		spec.Rules = append(spec.Rules, *rule)
+// explain collects the waiting events, and the traces of a file that has no record.
+func (i *inquiry) explain(ctx context.Context) error {
+	list, err := admin.ReadWaiting(admin.WaitingRequest{Limit: whyLimit}, caller(ctx, admin.ListWaiting))
+	if err != nil {
+		return err
 	}
+	i.waiting = list.Invocations
 
-	unit := *i
-	unit.isUnit = true
-	unit.path = spec.FolderOf(i.path)
-	if unit.path == "" && spec.SelectsFolder(i.path) {
-		unit.path = i.path
-	}
-	if unit.path == "" {
-		return i
-	}
-	return &unit
-}
-
-// search collects the traces of the file.
-func (i *inquiry) search(ctx context.Context) error {
 	i.traces = map[string]admin.Trace{}
 	for k := range i.functions {
 		f := &i.functions[k]
-		i := i.about(f)
 		covers, _ := i.covered(f)
 		if o, has := i.records[f.Name]; !covers || has && o.State != fs.FileUnknown {
 			continue
@@ -222,16 +183,13 @@ func (i *inquiry) searchLog(ctx context.Context, name string) (t admin.Trace, er
 func (i *inquiry) outcomes() (list []outcome) {
 	for k := range i.functions {
 		f := &i.functions[k]
-		i := i.about(f)
 		covers, excluded := i.covered(f)
 		record, hasRecord := i.records[f.Name]
 		switch inv := i.waitingForIt(f); {
-		case hasRecord && record.ExactPath() != i.path:
-			out := i.recordedOutcome(f, &record)
-			out.Reason = fmt.Sprintf("as a mate of %s: %s", readable(record.ExactPath()), out.Reason)
-			list = append(list, out)
 		case hasRecord:
-			list = append(list, i.recordedOutcome(f, &record))
+			out := i.recordedOutcome(f, &record)
+			i.relate(&out, &record)
+			list = append(list, out)
 		case covers:
 			list = append(list, i.loggedOutcome(f))
 		case inv != nil:
@@ -244,11 +202,33 @@ func (i *inquiry) outcomes() (list []outcome) {
 	return list
 }
 
+// relate says how the file that has a state is related to the path that was asked about.
+func (i *inquiry) relate(out *outcome, o *admin.Outcome) {
+	if o.ExactPath() != i.path {
+		out.Path = o.Path
+	}
+
+	first, rest, hasMore := strings.Cut(out.Reason, "\n")
+	switch {
+	case o.Head:
+		first = fmt.Sprintf("with %s: %s", readable(o.ExactPath()), first)
+	case out.Path != "" && !o.Gone:
+		first += "; it is now at " + readable(o.ExactPath())
+	}
+	if o.Gone && o.Cause != fs.CauseRemoved {
+		first += "; it has been deleted"
+	}
+
+	out.Reason = strings.TrimPrefix(first, "; ")
+	if hasMore {
+		out.Reason += "\n" + rest
+	}
+}
+
 // waitingForIt returns an event of the function that waits for the file, or nil.
 func (i *inquiry) waitingForIt(f *admin.Function) *admin.Invocation {
-	quoted := fmt.Sprintf("%q", i.path)
 	for k := range i.waiting {
-		if inv := &i.waiting[k]; inv.Trigger == f.Name && strings.Contains(inv.Reason, quoted) {
+		if inv := &i.waiting[k]; inv.Trigger == f.Name && inv.Why(f.Unrunnable).Path == i.path {
 			return inv
 		}
 	}
@@ -258,21 +238,24 @@ func (i *inquiry) waitingForIt(f *admin.Function) *admin.Invocation {
 // covered reports whether a rule of the function matches the file, and names a rule that would
 // match but for its exclusions.
 func (i *inquiry) covered(f *admin.Function) (covers bool, excluded string) {
-	if i.isUnit {
-		return true, ""
-	}
-
 	rules, texts := i.rulesOf(f)
 	for k, rule := range rules {
 		all := *rule
 		all.Exclude = nil
-		if rule.Matches(rule.Events[0], i.path) {
+		spec := script.Spec{Rules: []script.Rule{*rule}}
+		if rule.Matches(rule.Events[0], i.path) || spec.FolderOf(i.path) != "" || spec.SelectsFolder(i.path) {
 			covers = true
 		} else if excluded == "" && all.Matches(all.Events[0], i.path) {
 			excluded = texts[k]
 		}
 	}
 	return covers, excluded
+}
+
+// recordsArrivals reports whether a function has a rule with ready or arrive.
+func (i *inquiry) recordsArrivals(f *admin.Function) bool {
+	rules, _ := i.rulesOf(f)
+	return len(rules) > 0 && slices.Contains(rules[0].Events, wake.Arrive)
 }
 
 // rulesOf returns a function's rules and their texts; only its arrive rules, if it has any.
@@ -299,6 +282,20 @@ var releasedStates = map[fs.FileState]string{
 	fs.FileFailed: triggers.ResultDead, fs.FileSkipped: "none", fs.FileMissing: "none", fs.FileUnknown: "none",
 }
 
+// causesOfDrops are those of an arrival that was dropped.
+var causesOfDrops = []fs.StateCause{fs.CauseOwn, fs.CauseDropped, fs.CauseMoved, fs.CauseRemoved, fs.CauseTaken}
+
+// unrecordedOutcome returns what the log and history know of a file that has no record. They may
+// lack its last call, so the file is unknown.
+func (i *inquiry) unrecordedOutcome(f *admin.Function) (out outcome, ok bool) {
+	trace := i.traces[f.Name]
+	if out, ok = pastOutcome(f, &trace); ok {
+		out.Reason = "it has no record, but its last known attempt is " + out.label() + ": " + out.Reason
+		out.FileState = fs.FileUnknown
+	}
+	return out, ok
+}
+
 // recordedOutcome returns the outcome for a function at which the file has a state.
 func (i *inquiry) recordedOutcome(f *admin.Function, o *admin.Outcome) outcome {
 	at := slices.IndexFunc(i.waiting, func(inv admin.Invocation) bool { return inv.ID == o.Invocation })
@@ -308,20 +305,19 @@ func (i *inquiry) recordedOutcome(f *admin.Function, o *admin.Outcome) outcome {
 		return out
 	}
 
-	trace := i.traces[f.Name]
-	if out, ok := pastOutcome(f, &trace); ok {
-		out.Reason = "it has no record, but its last known attempt is " + out.label() + ": " + out.Reason
-		out.FileState = o.State
+	if out, ok := i.unrecordedOutcome(f); ok {
 		return out
 	}
 
-	out := outcome{Trigger: f.Name, State: releasedStates[o.State], FileState: o.State, Invocation: uint64(o.Invocation)}
+	out := outcome{
+		Trigger: f.Name, State: releasedStates[o.State], FileState: o.State, Cause: o.Cause, Invocation: uint64(o.Invocation),
+	}
 	switch {
 	case o.Running:
 		out.State = "running"
-	case o.Cause == fs.CauseUndone && o.Invocation != 0:
+	case (o.Cause == fs.CauseUndone || o.Cause == fs.CauseDismissed || o.Late != "") && o.Invocation != 0:
 		out.State = triggers.ResultDone
-	case o.Cause == fs.CauseOwn || o.Cause == fs.CauseDropped:
+	case slices.Contains(causesOfDrops, o.Cause):
 		out.State = triggers.ResultDropped
 	}
 
@@ -342,7 +338,7 @@ func (i *inquiry) recordedOutcome(f *admin.Function, o *admin.Outcome) outcome {
 			out.Reason += "\nits call has committed, but " + text
 		}
 	}
-	if rule := i.withFolder(f); rule != "" && o.State == fs.FileMissing {
+	if rule := i.withFolder(f); rule != "" && o.State == fs.FileMissing && !o.Outside {
 		out.Reason += "\nfiles in a folder that is moved here arrive only if the rule says folder: //wake:on " + rule
 	}
 	return out
@@ -386,6 +382,9 @@ func (i *inquiry) loggedOutcome(f *admin.Function) outcome {
 			return waitingOutcome(f, inv)
 		}
 	}
+	if out, ok := i.unrecordedOutcome(f); ok && i.recordsArrivals(f) {
+		return out
+	}
 	trace := i.traces[f.Name]
 	if out, ok := pastOutcome(f, &trace); ok {
 		return out
@@ -397,7 +396,7 @@ func (i *inquiry) loggedOutcome(f *admin.Function) outcome {
 		out.Reason = "no save of the function was ever live: " + f.Refused
 	case f.Backlog > 0 && len(i.waiting) == whyLimit:
 		out.Reason += fmt.Sprintf("; it may be among the %d events that wait", f.Backlog)
-	case !trace.Complete:
+	case !trace.Complete && i.traces != nil:
 		out.Reason += ", but " + reachText(&trace)
 	}
 	return out

@@ -111,7 +111,7 @@ not replayed are dead letters, until the command is repeated.`,
 		},
 	}
 	u.addFlags(cmd, "only calls since")
-	cmd.Flags().BoolVar(&u.q.Again, "again", false, "then run the live version on the events of the undone calls")
+	cmd.Flags().BoolVar(&u.q.Again, "again", false, "then run the live version on the files of this version, unless a later one has handled them")
 	cmd.Flags().BoolVar(&u.q.Replay, "replay", false, "also take back later calls that stand in the way, and run them again")
 	cmd.Flags().BoolVarP(&u.yes, "yes", "y", false, "do not ask about the plan of --replay")
 	return cmd
@@ -287,7 +287,7 @@ func (u *undoCommand) printSummary(out io.Writer, r *admin.UndoReport) {
 			parts = append(parts, p.text)
 		}
 	}
-	if r.Total+r.Already > 0 {
+	if r.Total+r.Already+r.Queued > 0 {
 		fmt.Fprintln(out, strings.Join(parts, ", "))
 	}
 	printUnselected(out, r.Unselected)
@@ -311,7 +311,7 @@ func (u *undoCommand) advice(r *admin.UndoReport) []string {
 		}
 		return fmt.Sprintf(format, a...)
 	}
-	q, none := &u.q, r.Total+r.Already == 0
+	q, none := &u.q, r.Total+r.Already+r.Queued == 0
 	mayReplay := q.Trigger != "" && !q.Replay && !q.Redo && !q.Partial
 	return []string{
 		when(none && q.Redo, "No undo of these changes is in effect."),

@@ -1,0 +1,66 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+func newFunctionDismiss() *cobra.Command {
+	return &cobra.Command{
+		Use:   "dismiss NAME [FILE...]",
+		Short: "End the alarm about a file, or the warning that a function rejects or discards its files",
+		Long: `With files, accept that these stay without their results. A rejected, failed, missing or unknown
+file then counts as skipped, until it arrives again. The file itself does not change. FILE is its
+present path, or the one to which it was sent.
+
+Without files, end the warning that a function has rejected its last three files. The files stay
+rejected, and three further rejections in a row warn again. The warning also ends when a file
+succeeds, or when none of the three is still rejected.
+
+That also ends the warning that a command removes its files and leaves nothing of them in wakefs.
+That one does not return until the function is deployed again.`,
+		Example: "  wakefs function dismiss csv2json mnt/inbox/broken.csv\n  wakefs function dismiss csv2json",
+		Args:    args(cobra.MinimumNArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			if len(a) == 1 {
+				_, err := call(cmd.Context(), admin.DismissRejections, admin.FunctionRequest{Trigger: a[0]})
+				return explainNoRecords(err)
+			}
+
+			var failures []error
+			for _, file := range a[1:] {
+				failures = append(failures, dismissFile(cmd.Context(), cmd.OutOrStdout(), a[0], file))
+			}
+			return errors.Join(failures...)
+		},
+	}
+}
+
+func dismissFile(ctx context.Context, out io.Writer, function, file string) error {
+	at, err := locate(ctx, file)
+	if err != nil {
+		return err
+	}
+	was, err := call(ctx, admin.DismissFile, admin.DismissRequest{Trigger: function, Path: []byte(at.path)})
+	if err != nil {
+		return explainNoRecords(err)
+	}
+
+	name := readable(was.ExactPath())
+	switch {
+	case was.Gone && was.State != fs.FileFailed:
+		fmt.Fprintf(out, "%s has been deleted, and needs no attention\n", name)
+	case was.State.NeedsPerson() || was.State == fs.FileUnknown || was.Cause == fs.CauseHalfWritten:
+		fmt.Fprintf(out, "dismissed %s, which was %s\n", name, was.State)
+	default:
+		fmt.Fprintf(out, "%s is %s, and needs no attention\n", name, was.State)
+	}
+	return nil
+}
