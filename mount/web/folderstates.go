@@ -75,15 +75,15 @@ func (d *folderData) addStates(r *request, s *folderStates) {
 	d.Attention.Err = cmp.Or(unlessUnsupported(s.rows.err), s.aside.err)
 
 	isAllOnPage := !d.Unsorted && len(d.Rows) == d.Sum.Entries()
-	switch {
-	case isAllOnPage || s.rows.err != nil:
+	deep := d.Watched || hasStates // the subfolders of any other folder would cost too much
+	hasSubfolders := slices.ContainsFunc(d.Rows, func(row *fileRow) bool { return row.Attr.IsDir() })
+	isWorthCounting := deep || !d.Unsorted
+	if (isAllOnPage && !(deep && hasSubfolders)) || !isWorthCounting || s.rows.err != nil {
 		return
-	case !d.Unsorted && !d.Thorough && d.Path != "/": // a key's grant hides entries of the root
-		s.all.countAtOnce(r, d, news)
-	case d.Watched || hasStates || !d.Unsorted:
-		s.all.countFurther(r, d.Path)
-		d.Attention.Counting = !s.all.complete
 	}
+
+	s.all.countFurther(r, d, deep, news)
+	d.Attention.Counting = !s.all.complete
 	d.Attention.Files = max(d.Attention.Files, s.all.files, s.all.soFar)
 	d.Attention.Err = cmp.Or(d.Attention.Err, unlessUnsupported(s.all.err))
 }
@@ -135,52 +135,43 @@ func (s *rowStates) update(r *request, d *folderData) (news bool) {
 	return news
 }
 
-// A tally counts the files that need a person in a folder of several pages.
+// A tally counts the files that need a person in a folder that has subfolders, or several pages.
 type tally struct {
 	pace
 	files    int // as of the last complete count
+	took     int // the steps of that count
 	complete bool
 	err      error
-	version  fs.Version // of the folder, at the last count at once
+	version  fs.Version // of the folder, at the last query
 
 	// The count that is under way in a large folder.
 	after string
 	soFar int
+	steps int
 	spent time.Duration
 }
 
-// countAtOnce is for a folder that is small enough to be sorted.
-func (t *tally) countAtOnce(r *request, d *folderData, news bool) {
-	if !t.ready(news || t.version != d.Attr.Version) {
-		return
-	}
-
-	begun := time.Now()
-	found, err := r.askFolder(d.Path, nil)
-	t.ended(begun, found.NeedPerson != t.files, maxIdle)
-	t.files, t.soFar = found.NeedPerson, 0
-	t.version, t.err = d.Attr.Version, err
-}
-
 // stepsAtOnce is how many steps through a large folder follow each other without a rest.
-const stepsAtOnce = 10
+const stepsAtOnce = 4
 
 // countFurther counts the next part of a large folder. The leader serves one query about folders at
 // a time, so a single one about a million files would hold up all other pages.
-func (t *tally) countFurther(r *request, dir string) {
-	if !t.ready(false) {
+func (t *tally) countFurther(r *request, d *folderData, deep, news bool) {
+	isSmall := !d.Unsorted && t.took <= stepsAtOnce // so it can follow each change
+	if !t.ready(isSmall && (news || t.version != d.Attr.Version)) {
 		return
 	}
+	t.version = d.Attr.Version
 
 	begun, more := time.Now(), true
 	for i := 0; i < stepsAtOnce && more; i++ {
-		step, err := r.stepThrough(dir, t.after)
+		step, err := r.stepThrough(d.Path, t.after, deep)
 		t.err = err
 		if err != nil {
 			t.ended(begun, false, maxIdle)
 			return
 		}
-		t.soFar += len(step.files)
+		t.soFar, t.steps = t.soFar+len(step.files), t.steps+1
 		t.after, more = step.next, step.next != ""
 	}
 	t.spent += time.Since(begun)
@@ -191,5 +182,5 @@ func (t *tally) countFurther(r *request, dir string) {
 
 	t.due = t.due.Add(restFactor * t.spent)
 	t.files, t.complete = t.soFar, true
-	t.soFar, t.spent = 0, 0
+	t.took, t.steps, t.soFar, t.spent = t.steps, 0, 0, 0
 }

@@ -21,6 +21,8 @@ var functionRoutes = []route{
 	{"POST /functions/{name}/disable", author, setDisabled(true)},
 	{"POST /functions/{name}/enable", author, setDisabled(false)},
 	{"POST /functions/{name}/run", author, runOver},
+	{"POST /functions/{name}/run-needy", author, runNeedy},
+	{"POST /functions/{name}/dismiss", author, dismissNeedy},
 	{"POST /functions/{name}/next", author, runNext},
 	{"POST /functions/{name}/cancel-pass", author, cancelPass},
 	{"POST /functions/{name}/undo", administrator, undoFunction},

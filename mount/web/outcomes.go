@@ -2,11 +2,14 @@ package web
 
 import (
 	"cmp"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers"
 )
 
 // Whoever may read a file learns what has become of it at each function: the function's name, the
@@ -21,6 +24,7 @@ type fileOutcome struct {
 	State    fs.FileState
 	Time     time.Time
 	Call     fs.InvocationID // 0 if there is none
+	CanRun   bool            // a run by its state would take it
 
 	outcomeWords
 	Reason string // of a rejection
@@ -38,7 +42,7 @@ type outcomeWords struct {
 var stateWords = map[fs.FileState]outcomeWords{
 	fs.FileWaiting:  {Label: "waiting", Lead: "Waiting to be processed by"},
 	fs.FileDone:     {Label: "done", Lead: "Processed by"},
-	fs.FileRejected: {Label: "rejected", Lead: "Rejected by", Advice: "Correct the file, and upload it again."},
+	fs.FileRejected: {Label: "rejected", Lead: "Rejected by", Advice: "Correct the file, and upload it again. If it is not needed, delete it or move it away."},
 	fs.FileFailed: {
 		Label: "failed", Lead: "Could not be processed by",
 		Advice: "The function's owner or an administrator can see why, and try it again.",
@@ -59,6 +63,25 @@ var causeNotes = map[fs.StateCause]string{
 	fs.CauseHidden:     "The function's owner may not open its folder.",
 	fs.CauseChanged:    "It has changed since it was processed.",
 	fs.CauseUnfinished: "Its upload broke off.",
+	fs.CauseMoved:      "It was moved away before its turn.",
+	fs.CauseDismissed:  "Somebody has decided that it needs no attention.",
+	fs.CauseTaken:      "Another function moved it here before its turn.",
+
+	fs.CauseHalfWritten: "The run got a half-written file, such as the log of a program that was killed.",
+
+	fs.StrayLoneMate.Cause():  "The file that it belongs to has not arrived.",
+	fs.StrayLate.Cause():      "A file came after its folder had been processed.",
+	fs.StrayTemporary.Cause(): "Its name looks like that of a temporary file.",
+	fs.StrayOtherCase.Cause(): "Its name differs from the function's rule in upper and lower case.",
+}
+
+// causeAdvice replaces the advice for a missing file that another upload would not help.
+var causeAdvice = map[fs.StateCause]string{
+	fs.CauseTaken:             "Ask the function's owner whether it is needed.",
+	fs.StrayLoneMate.Cause():  "Upload that file, or delete this one.",
+	fs.StrayLate.Cause():      "Upload the file that marks the folder as complete again.",
+	fs.StrayTemporary.Cause(): "Rename it, or delete it.",
+	fs.StrayOtherCase.Cause(): "Rename it, or ask the function's owner to change the rule.",
 }
 
 func wordsFor(o *admin.Outcome, own bool) outcomeWords {
@@ -80,6 +103,10 @@ func wordsFor(o *admin.Outcome, own bool) outcomeWords {
 			"A new version in this folder is not processed."
 	case o.State == fs.FileFailed && own:
 		w.Advice = "You can try it again on the function's page."
+	case o.State == fs.FileMissing && own && !o.Outside:
+		w.Advice = "You can run it from the list of files that need attention."
+	case o.State == fs.FileMissing:
+		w.Advice = cmp.Or(causeAdvice[o.Cause], w.Advice)
 	}
 	return w
 }
@@ -108,15 +135,46 @@ func compareUrgency(a, b fileOutcome) int {
 }
 
 // describe returns the outcome of a file that the user may read.
-func (u *user) describe(from *admin.Outcome, own bool) fileOutcome {
+func (r *request) describe(from *admin.Outcome, own bool) fileOutcome {
 	o := fileOutcome{
 		Path: from.ExactPath(), Function: from.Function, Own: own, State: from.State, Time: from.Time.UTC(),
 		Call: from.Invocation, outcomeWords: wordsFor(from, own), Reason: from.Reason,
+		CanRun: !from.Unfinished && (!from.Outside || from.SentTo != ""),
 	}
 	if own {
-		o.Error = u.withoutHidden(from.Error)
+		o.Error = r.user.withoutHidden(from.Error)
+	}
+
+	inFolder := func(p string) string { return strings.TrimPrefix(p, strings.TrimSuffix(path.Dir(from.Path), "/")+"/") }
+	switch w := from.Wait; {
+	case from.Late != "" && r.mayName(from.Late, from, false):
+		o.Note = inFolder(from.Late) + " came after this folder had been processed."
+	case !w.Cause.OfFile() || w.Own:
+	case !r.mayName(w.Path, from, w.Cause == triggers.WaitMissingFile):
+		o.Note = "It waits for another file."
+	case w.Cause == triggers.WaitMissingFile:
+		o.Note = "It waits for " + inFolder(w.Path) + ", which has not arrived."
+	default:
+		o.Note = "It waits until " + inFolder(w.Path) + " is complete."
 	}
 	return o
+}
+
+// describeAll is describe for a list.
+func (r *request) describeAll(found []admin.Outcome) (list []fileOutcome, err error) {
+	if len(found) == 0 {
+		return nil, nil
+	}
+
+	functions, err := r.functions()
+	own := make(map[string]bool, len(functions))
+	for i := range functions {
+		own[functions[i].Name] = true
+	}
+	for i := range found {
+		list = append(list, r.describe(&found[i], own[found[i].Function]))
+	}
+	return list, err
 }
 
 func (r *request) folderRequest(dir string) admin.FolderRequest {
@@ -144,16 +202,6 @@ func (r *request) asideOf(dir string) (list []asideFolder, err error) {
 	return list, unlessUnsupported(err)
 }
 
-// askFolder asks about those of the names that the user may read, or about the whole folder. The
-// caller must have checked a key's grant. A leader of release 0.8.0 knows no outcomes.
-func (r *request) askFolder(dir string, names []string) (admin.FolderOutcomes, error) {
-	q := r.folderRequest(dir)
-	for _, name := range names {
-		q.Names = append(q.Names, []byte(name))
-	}
-	return call(r, admin.ShowFolder, q)
-}
-
 // outcomes returns what has become of those files of a folder that the user may read, in the order
 // of the names. The caller must have found the names with the user's rights.
 func (r *request) outcomes(dir string, names ...string) (list []fileOutcome, err error) {
@@ -161,7 +209,12 @@ func (r *request) outcomes(dir string, names ...string) (list []fileOutcome, err
 		return nil, nil
 	}
 
-	found, err := r.askFolder(dir, names)
+	q := r.folderRequest(dir)
+	for _, name := range names {
+		q.Names = append(q.Names, []byte(name))
+	}
+
+	found, err := call(r, admin.ShowFolder, q)
 	if half := len(names) / 2; fs.KindOf(err) == fs.KindTooBig && half > 0 {
 		if list, err = r.outcomes(dir, names[:half]...); err != nil {
 			return nil, err
@@ -169,20 +222,10 @@ func (r *request) outcomes(dir string, names ...string) (list []fileOutcome, err
 		rest, err := r.outcomes(dir, names[half:]...)
 		return append(list, rest...), err
 	}
-	if err != nil || len(found.Files) == 0 {
+	if err != nil {
 		return nil, err
 	}
-
-	functions, err := r.functions()
-	own := make(map[string]bool, len(functions))
-	for i := range functions {
-		own[functions[i].Name] = true
-	}
-	for i := range found.Files {
-		o := &found.Files[i]
-		list = append(list, r.user.describe(o, own[o.Function]))
-	}
-	return list, err
+	return r.describeAll(found.Files)
 }
 
 // mostUrgent keeps one outcome of each file. Those of a file must follow each other.

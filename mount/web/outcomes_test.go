@@ -63,7 +63,7 @@ func TestOutcomes(t *testing.T) {
 
 	for _, part := range []func(*office){
 		statesOfRows, statesAreForReaders, attentionOnOtherPages, oneUploadOneCall, movedFiles, keepBoth,
-		outcomesWithoutHistory, functionAsksForAPerson, filesMovedAside,
+		outcomesWithoutHistory, functionAsksForAPerson, filesMovedAside, filesOfPartners, restoredFileIsHandled,
 	} {
 		part(o)
 	}
@@ -295,4 +295,91 @@ func outcomesWithoutHistory(o *office) {
 	o.write(adaID, "/mail/in/move-unkept-own", "", 0o600)
 	o.settle()
 	o.bob.get("/files/mail/in/move-unkept-own").want(o.t, 404, "")
+}
+
+// booker rejects the orders that have no price list, and moves them aside with their mates.
+const booker = `package main
+
+import (
+	"errors"
+	"path"
+	"strings"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+//wake:on ready /orders/in/**/*.csv
+//wake:needs {stem}.sig
+func Handle(c *wake.Context, e wake.Event) error {
+	if c.Exists("/orders/prices") {
+		return nil
+	}
+	stem := strings.TrimSuffix(e.Path, ".csv")
+	aside := strings.Replace(stem, "/in/", "/failed/", 1)
+	if strings.Contains(e.Name, "stays") {
+		return c.Reject(e, "no price")
+	}
+	return errors.Join(c.MkdirAll(path.Dir(aside)), c.Rename(e.Path, aside+".csv"), c.Rename(stem+".sig", aside+".sig"), c.Reject(e, "no price"))
+}
+`
+
+func filesOfPartners(o *office) {
+	for _, dir := range []string{"in", "in/acme", "in/zeta", "failed"} {
+		o.folderOf(0, "/orders/"+dir, 0o777)
+	}
+	o.folderOf(adaID, "/orders/in/private", 0o700)
+	o.write(0, "/triggers/booker.go", booker, 0o600)
+	o.settle()
+	o.refresh()
+
+	for _, stem := range []string{"acme/stays", "zeta/stays", "private/stays", "acme/1", "zeta/2"} {
+		o.write(adaID, "/orders/in/"+stem+".sig", "", 0o644)
+		o.write(adaID, "/orders/in/"+stem+".csv", "", 0o644)
+	}
+	o.settle()
+	o.bob.follow("/files/orders/in").want(o.t, 200, ">2 files need attention").want(o.t, 200, `/attention/orders/failed">2 files in`)
+	o.bob.get("/attention/orders/in").want(o.t, 200, ">acme/stays.csv<").want(o.t, 200, ">zeta/stays.csv<").lacks(o.t, "private", "Dismiss")
+	o.bob.get("/attention/?after=mail/zz").want(o.t, 200, ">orders/failed/acme/1.csv<")
+	o.bob.post("/functions/booker/dismiss?file=/orders/in/acme/stays.csv", "").want(o.t, 404, "")
+
+	o.admin.get("/attention/orders/in").want(o.t, 200, "/functions/booker/dismiss?file=").want(o.t, 200, "/functions/booker/run-needy?")
+	o.admin.acts("/functions/booker/dismiss?file=/orders/in/acme/stays.csv&folder=/orders/in", "", "Dismissed")
+	o.write(0, "/orders/prices", "", 0o644)
+	o.admin.post("/functions/booker/run-needy?folder=/orders/in/acme", "").want(o.t, 200, "That makes 1 file")
+	o.admin.acts("/functions/booker/run-needy?folder=/orders/in", "confirmed=yes", "Queued 4 files")
+	o.settle()
+	o.admin.get("/attention/orders").want(o.t, 200, "No file that you may read needs attention")
+	o.bob.follow("/files/orders/in/acme").wantStates(o.t, "1.csv done, stays.csv skipped")
+
+	o.write(adaID, "/orders/in/acme/3.csv", "", 0o644)
+	testkit.Until(o.t, "the page names the mate", func() bool {
+		return strings.Contains(o.bob.get("/files/orders/in/acme/3.csv").text, "It waits for 3.sig")
+	})
+	o.write(adaID, "/orders/in/acme/3.sig", "", 0o644)
+}
+
+func restoredFileIsHandled(o *office) {
+	o.folderOf(0, "/bills", 0o777)
+	o.write(0, "/triggers/once.go", `package main
+
+import "github.com/wakefs/wakefs/triggers/wake"
+
+//wake:on ready /bills/*.pdf
+//wake:ignore handled
+func Handle(c *wake.Context, e wake.Event) error {
+	calls, _ := c.ReadText("/bills/calls")
+	return c.WriteFile("/bills/calls", []byte(calls+"["+e.Name+"]"))
+}
+`, 0o600)
+	o.settle()
+	o.ada.put("/bills/1.pdf", 204)
+	o.settle()
+
+	o.ada.post("/delete/bills", "item=1.pdf&confirmed=yes").want(o.t, 303, "")
+	o.ada.acts("/restore/.past/deleted/bills/1.pdf", "confirmed=yes", "Restored")
+	o.settle()
+	if calls := o.admin.get("/download/bills/calls").text; calls != "[1.pdf]" {
+		o.t.Errorf("the calls are %s", calls)
+	}
+	o.ada.get("/files/bills/1.pdf").want(o.t, 200, "Processed by")
 }

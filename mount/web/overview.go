@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/web/internal/picture"
 )
@@ -125,11 +124,8 @@ func (d *overviewData) addFunctions(r *request) error {
 	return err
 }
 
-// troubled reports whether a function needs a person.
-func troubled(a *admin.Activity) bool {
-	isStuck := a.Unrunnable != "" && a.Backlog > 0
-	return a.Dead > 0 || a.Refused || isStuck || a.Asks || a.RejectedInARow >= fs.RejectionsToAlarm
-}
+// troubled reports whether a function needs a person. A leader of release 0.9.0 does not say so.
+func troubled(a *admin.Activity) bool { return a.NeedsPerson || a.Dead > 0 || a.Refused || a.Asks }
 
 // recent returns the newest entries of the user's functions that are in the leader's memory.
 func (r *request) recent(q admin.RecentRequest) (admin.Recent, error) {
