@@ -206,11 +206,13 @@ func (w *workshop) judgeLedgers() {
 	}
 }
 
-// judgeLetters runs when only "picky" may have any: one for each file.
+// judgeLetters runs when only "picky" may have any: one for each file. The desk has its own judge.
 func (w *workshop) judgeLetters(o operator) {
 	var got, want []string
 	for _, letter := range w.deadLetters(o.rng) {
-		got = append(got, letter.Trigger+" "+letter.Event.Path)
+		if letter.Trigger != "clerk" {
+			got = append(got, letter.Trigger+" "+letter.Event.Path)
+		}
 	}
 	for _, name := range w.filesIn("/bad") {
 		want = append(want, w.nameOf("picky")+" "+name)

@@ -23,6 +23,7 @@ import (
 //	sim_jobs_steps_test.go   work in steps, on files that are sent again
 //	sim_jobs_units_test.go   pairs and quiet folders: sent again, passed over, taken and cleaned up
 //	sim_jobs_tidy_test.go    a clean-up with too wide a glob, which is corrected and undone
+//	sim_jobs_desk_test.go    two functions on one folder, and a person who deals with their files
 //
 // The judge is what the calls have written. The state that is listed for each file must agree
 // (sim_states_test.go).
@@ -65,6 +66,7 @@ func (w *workshop) run() {
 	w.savePassFunctions(o.rng)
 	w.saveUnitFunctions(o.rng)
 	w.saveScript(o.rng, "steps", "on ready /steps/*")
+	desk := w.prepareDesk(o.rng)
 	w.awaitIdle(o)
 	w.beginPasses(o)
 	w.begin(admin.RunRequest{Trigger: "quiet", Over: "/quiet/*/"})
@@ -81,6 +83,7 @@ func (w *workshop) run() {
 	w.startClients(1, w.cleanUpOldFolders)
 	w.startClients(1, w.correctCleanUp)
 	w.startClients(1, w.renameOthers)
+	w.startClients(1, desk.work)
 	w.startClients(1, w.interruptLeaders)
 	w.clients.Wait()
 
@@ -89,6 +92,8 @@ func (w *workshop) run() {
 	w.judgeLetters(o)
 	w.judgeShipments()
 	w.judgeJunk()
+	desk.askEveryReader()
+	desk.judgeReceipts()
 	w.rushPastBackfill(o)
 	w.judgeLedgers()
 	w.judgeWorkshopStates(o)
@@ -204,6 +209,8 @@ func (w *workshop) handle(c *wake.Context, e wake.Event) (err error) {
 
 	w.logf("%s is called for %s of %s, inode %d", c.Trigger(), e.Path, e.Time.Format("04:05.000"), e.Ino)
 	switch roleOf(c.Trigger()) {
+	case "clerk", "viewer":
+		return handleLetter(rng, c, e)
 	case "picky":
 		return fmt.Errorf("%s is bad", e.Path)
 	case "pairs", "quiet", "taken":

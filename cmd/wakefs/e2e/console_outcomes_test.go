@@ -22,6 +22,7 @@ func findBadFiles(t *testing.T, look func(b *browser, page string)) {
 	tm.dropTwenty()
 	tm.settleClashes()
 	tm.sendAgain()
+	tm.clearUp()
 	tm.desk.open("/login") // any other page would report that the node is gone
 	tm.boss.open("/login")
 }
@@ -119,4 +120,19 @@ func (tm *team) sendAgain() {
 	b.tap("#uploads button", "Send again")
 	b.see(rowOf("late.csv")+" .state", "done")
 	b.await(`uploading == 0 && !document.querySelector("#uploads .error, #clash")`)
+}
+
+// clearUp is the administrator's part: she dismisses one of the two bad files, and runs the other again.
+func (tm *team) clearUp() {
+	b := tm.boss
+	b.open("/attention/team")
+	b.await(`document.querySelectorAll("#needy .state").length == 2`)
+	b.accessible()
+	b.click("#needy button", "Dismiss")
+	b.await(`document.querySelectorAll("#needy .state").length == 1`)
+
+	b.click("#needy button", "Run csv2json on these files again")
+	b.see(".dialog", "That makes 1 file")
+	b.click(".dialog button", "Run")
+	b.see("body", "Queued 1 file")
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
@@ -244,7 +245,7 @@ func TestWaitForOneFile(t *testing.T) {
 	n.write("in/order", "fail")
 	n.exits(exitAttention, "wait --file /in/order", "mover  failed", "wakefs function retry mover")
 	n.exits(exitAttention, "wait --file /in/never", "mover  none")
-	n.exits(exitAttention, "wait --file /elsewhere", "no rule selects /elsewhere")
+	n.exits(exitAttention, "wait --file /elsewhere", "no rule with ready or arrive selects /elsewhere")
 
 	n.ok("function", "disable", "mover")
 	n.write("in/late", "good")
@@ -293,4 +294,62 @@ func TestReplayOfDisabledFunctionKeepsItsOrder(t *testing.T) {
 	n.ok("function", "undo", "book", bad, "--again", "--replay", "-y")
 	n.ok("function", "enable", "book")
 	n.expect("book", "1 2 ")
+}
+
+func TestRunningFilesByTheirState(t *testing.T) {
+	n := startNode(t)
+	books := func(body string) string {
+		return handler("//wake:on ready /in/**\n//wake:ignore handled\n//wake:attempts 1\n//wake:concurrency 1", body+`
+		all, _ := c.ReadText("/book")
+		return c.WriteFile("/book", []byte(all+e.Path+" "))`)
+	}
+	n.deploy("book", books(`switch e.Name {
+		case "ignored": return nil
+		case "fails", "deleted": return c.Remove("/nothing")
+		case "aside": c.Rename(e.Path, "/failed/x"); fallthrough
+		case "bad", "spam": return c.Reject(e, "no order")
+		}`))
+	bad := n.triggers()["book"].Version
+	for _, name := range []string{"aside", "bad", "deleted", "fails", "good", "ignored", "spam"} {
+		n.write("in/acme/"+name, "x")
+	}
+	n.ok("function", "wait")
+
+	n.must(os.Remove(n.path("in/acme/deleted")))
+	n.exits(exitOK, "dismiss book /in/acme/spam /in/acme/good", "dismissed /in/acme/spam", "good is done")
+	n.exits(exitFailed, "dismiss book /in/none", "no record")
+	n.deploy("book", books(""))
+	n.exits(exitUsage, "run book --state waiting", "expected one or more")
+	n.exits(exitOK, "run book --state rejected --version "+n.triggers()["book"].Version, "no such file is rejected")
+	n.exits(exitOK, "run book --state rejected --over /in/acme/aside --version "+bad, "1 file queued", "moved back")
+	n.exits(exitOK, "wait --file /in/acme/aside")
+	n.exits(exitOK, "run book --state rejected", "1 file queued")
+	n.exits(exitOK, "wait --file /in/acme/bad")
+	n.exits(exitOK, "run book --state failed", "1 file queued")
+	n.ok("function", "wait")
+	n.expect("book", "/in/acme/good /in/acme/aside /in/acme/bad /in/acme/fails ")
+
+	// The call for "good" stays, since later ones have changed the book.
+	n.exits(exitFailed, "undo book "+bad+" --again", "1 event queued again")
+	n.must(os.Rename(n.path("in/acme/good"), n.path("in/acme/paid")))
+	n.exits(exitOK, "wait --file /in/acme/good")
+	n.ok("function", "wait")
+	n.expect("book", "/in/acme/good /in/acme/aside /in/acme/bad /in/acme/fails /in/acme/ignored ")
+	if out := n.exits(exitOK, "files book --check"); out != "" {
+		t.Errorf("--check prints %q", out)
+	}
+	n.says(exitOK, []string{"fsck"}, "clean")
+}
+
+func TestHalfWrittenLogIsReported(t *testing.T) {
+	n := startNode(t)
+	n.deploy("pack", handler("//wake:on ready /runs/*/done\n//wake:needs .", "return nil"))
+	n.write("runs/1/data", "x")
+	n.stalledWriter("runs/1/run.log", copyInput, "half")(syscall.SIGKILL)
+	n.awaitUnfinished("runs/1/run.log", "SIGKILL")
+	n.write("runs/1/done", "x")
+
+	n.exits(exitOK, "wait --file /runs/1/run.log")
+	n.exits(exitOK, "files pack", "done      /runs/1/done", "half-written")
+	n.exits(exitOK, "why /runs/1/run.log", "pack  done  with /runs/1/done", "half-written")
 }
