@@ -212,9 +212,12 @@ func TestSandboxOutlastsItsProcessLimit(t *testing.T) {
 	w := newWorld(t, nil)
 	w.ok(shell(`perl -e "$1"`, fill))
 
-	limits := w.ok(shell(`grep "^Max processes" /proc/self/limits`))
-	want := fmt.Sprint(maxTasks(), maxTasks()+sandboxinit.SpareThreads)
-	if !strings.Contains(strings.Join(strings.Fields(limits), " "), want) {
+	// The init process lowers a program's hard limit only after its start, so the script waits.
+	spec := shell(`for i in $(seq 3000); do grep -q "^Max processes .* $1 " /proc/$$/limits || break; sleep 0.01; done
+		grep "^Max processes" /proc/$$/limits`,
+		fmt.Sprint(maxTasks()+sandboxinit.SpareThreads))
+	want := fmt.Sprint(maxTasks(), maxTasks())
+	if limits := w.ok(spec); !strings.Contains(strings.Join(strings.Fields(limits), " "), want) {
 		t.Errorf("a program has %q, want the limits %s", limits, want)
 	}
 }

@@ -71,6 +71,25 @@ func LoadArgument(i uint32) bpf.Instruction { return bpf.LoadAbsolute{Off: 16 + 
 // seccomp(2). A call of another architecture kills the process. The rules start with the number of
 // the call loaded, and must end in a verdict.
 func Seccomp(rules []bpf.Instruction, flags uintptr) error {
+	thread, err := install(rules, flags)
+	if err == nil && thread != 0 { // TSYNC failed without an errno, and no thread has the filter
+		return fmt.Errorf("thread %d cannot install the filter", thread)
+	}
+	return err
+}
+
+// Listen is like Seccomp for the calling thread, and returns the descriptor that gets the filter's
+// notifications.
+func Listen(rules []bpf.Instruction) (int, error) {
+	listener, err := install(rules, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER|unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV)
+	if err == unix.EINVAL { // before Linux 5.19
+		return install(rules, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER)
+	}
+	return listener, err
+}
+
+// install returns the result of seccomp(2), whose meaning depends on the flags.
+func install(rules []bpf.Instruction, flags uintptr) (int, error) {
 	raw, err := bpf.Assemble(append([]bpf.Instruction{
 		bpf.LoadAbsolute{Off: 4, Size: 4}, // seccomp_data.arch
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: auditArch, SkipTrue: 1},
@@ -78,18 +97,15 @@ func Seccomp(rules []bpf.Instruction, flags uintptr) error {
 		LoadNumber(),
 	}, rules...))
 	if err != nil {
-		return err
+		return 0, err
 	}
 	program := unix.SockFprog{Len: uint16(len(raw)), Filter: (*unix.SockFilter)(unsafe.Pointer(&raw[0]))}
-	thread, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(&program)))
+	result, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(&program)))
 	runtime.KeepAlive(raw)
 	if errno != 0 {
-		return errno
+		return 0, errno
 	}
-	if thread != 0 { // TSYNC failed without an errno, and no thread has the filter
-		return fmt.Errorf("thread %d cannot install the filter", thread)
-	}
-	return nil
+	return int(result), nil
 }
 
 // Allow adds access rights for a file, or for all below a directory, to a Landlock ruleset.
