@@ -151,6 +151,7 @@ func (s *server) putCommandError(err error) error {
 	if _, ok := errors.AsType[*wake.PermanentError](err); ok {
 		s.notes.misled = fmt.Errorf("%s: %w", path.Base(s.command.Args[0]), err)
 	}
+	s.notes.lacksProgram = s.notes.lacksProgram || errors.Is(err, command.ErrUninstalled)
 	s.c.PutError(err)
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/wakefs/wakefs/triggers/internal/command"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
@@ -31,7 +32,12 @@ type notes struct {
 	misled error
 	// discardedInput is the first file of which a command line has left nothing.
 	discardedInput string
+	// lacksProgram is set if a command line has started a program that this node lacks.
+	lacksProgram bool
 }
+
+// installWait is how long such a call waits before it runs again, unless another node takes it.
+const installWait = time.Minute
 
 // add takes the notes of a program that has ended.
 func (n *notes) add(spec *command.Spec, p *command.Process) {
@@ -84,6 +90,8 @@ func (n *notes) apply(o *Outcome) {
 
 	o.Unfit = n.misled != nil
 	switch {
+	case n.misled == nil && n.lacksProgram && o.Result == Failed:
+		o.Unfit, o.Permanent, o.RetryAfter = true, false, installWait
 	case n.misled == nil:
 	case o.Result == Succeeded:
 		o.Result, o.Reason, o.Permanent = Failed, n.misled.Error(), true

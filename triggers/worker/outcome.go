@@ -35,6 +35,7 @@ type Outcome struct {
 	// its read, write or ops budget.
 	Permanent bool
 	// Unfit says that the function lacks something for its sandbox, so its file is not at fault.
+	// With RetryAfter, it is the node that lacks a program.
 	Unfit bool
 	// RetryAfter is the delay that the handler asked for with wake.RetryAfter; 0 if it did not.
 	RetryAfter time.Duration

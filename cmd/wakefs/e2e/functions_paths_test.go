@@ -25,7 +25,8 @@ func TestDiscardedInputWarnsUntilDismissed(t *testing.T) {
 	n.inTerminal("f", `echo 'grep -q keep "$1" || rm "$1"' >run.sh
 		wakefs function new filter --in /in -- bash run.sh {file}
 		wakefs function new nightly --in /old --every @yearly -- bash run.sh {file}
-		cp -r filter nightly $top/mnt/triggers/; wakefs function wait`)
+		wakefs function new sender --in /send --server 127.0.0.1:9 -- bash run.sh {file}
+		cp -r filter nightly sender $top/mnt/triggers/; wakefs function allow sender --yes; wakefs function wait`)
 	warnings := func(arrival string) int {
 		n.write(arrival, "spam")
 		n.ok("function", "wait")
@@ -34,11 +35,13 @@ func TestDiscardedInputWarnsUntilDismissed(t *testing.T) {
 
 	n.write("old/a", "spam")
 	n.ok("function", "run", "nightly")
+	n.write("send/a", "spam")
 	if got := warnings("in/a"); got != 1 {
 		t.Errorf("%d functions warn", got)
 	}
 	n.exits(exitOK, "show filter", `"/.past/deleted/in/a"`)
-	n.prints("cat .past/deleted/in/a; find in old -type f", "spam")
+	n.prints("cat .past/deleted/in/a; find in old send -type f", "spam")
+	n.exits(exitOK, "logs sender", `removed "/send/a"`)
 
 	n.ok("function", "dismiss", "filter")
 	if warnings("in/b") != 0 {

@@ -18,6 +18,7 @@
 //   - volumes.go: the paths at which a command line finds its folders
 //   - notes.go, discarded.go, removed.go: hidden and lost files; text.go: the words for them
 //   - readonly.go, machinefs.go: the paths of the machine that a command line must not try to write
+//   - machinelocks.go: its locks on those
 //   - uninstalled.go: the programs that it has tried to start in vain
 //   - hanging.go: paths of the machine that do not answer
 //   - warmadvice.go: when a trial suggests a warm start

@@ -1,7 +1,9 @@
 package command
 
 import (
+	"fmt"
 	"io/fs"
+	"maps"
 	"strings"
 	"testing"
 
@@ -131,5 +133,39 @@ func TestMissingLibraryFailsTheCall(t *testing.T) {
 		if (err != nil) != fails || (fails && !strings.Contains(err.Error(), "libq.so")) {
 			t.Errorf("%s: %v", script, err)
 		}
+	}
+}
+
+// accessHost notes the owners and groups that a command line has chosen.
+type accessHost struct {
+	wake.Host
+	chosen map[string]string
+}
+
+func (h accessHost) SetAccess(p string, _ []string, change wake.Change) (bool, error) {
+	for kind, id := range map[string]*uint32{" user": change.UID, " group": change.GID} {
+		if id != nil {
+			h.chosen[p+kind] = fmt.Sprint(*id)
+		}
+	}
+	return true, nil
+}
+
+// As an ordinary user, the sandbox's namespace has none of these IDs.
+func TestOwnersAreChosenAsOnAMachine(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, map[string]string{"/out/old": ""})
+	host := accessHost{w.Host, map[string]string{}}
+	w.call.Host = host
+	w.ok(w.commandLine("", `cd /out; mkdir d; touch a b c d/e; chgrp 11 /out/a; chown 12 a; chown -R 13:14 d
+		perl -e 'open F, "b"; chown(-1, 15, *F, "c") == 2 or die $!'; cp -p old same
+		if chgrp 16 none 2>/dev/null; then exit 1; fi`, "/out"))
+
+	want := map[string]string{
+		"/out/a group": "11", "/out/a user": "12", "/out/b group": "15", "/out/c group": "15",
+		"/out/d user": "13", "/out/d group": "14", "/out/d/e user": "13", "/out/d/e group": "14",
+	}
+	if !maps.Equal(host.chosen, want) {
+		t.Errorf("the host was asked for %v", host.chosen)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
@@ -18,8 +19,8 @@ import (
 )
 
 // A machineFS serves Plan.Watched of one sandbox read-only, and notes each write that it refuses.
-// The kernel caches no name, so a kept sandbox sees the machine's present files. It has its own
-// connection and goroutine, because a path may hang, and the view must not.
+// The kernel looks up each file anew, so a kept sandbox sees the machine's present files. It has
+// its own connection and goroutine, because a path may hang, and the view must not.
 type machineFS struct {
 	fuse.RawFileSystem
 	trees  []machineTree // the root's entries, named by their index
@@ -30,7 +31,9 @@ type machineFS struct {
 	files   []machineFile // by node ID
 	ids     map[machineFile]uint64
 	cached  map[uint64]syscall.Timespec // by node ID: its last change before the kernel read it
-	handles map[uint64]*os.File
+	handles map[uint64]machineHandle
+
+	waiting sync.Map // the IDs of the requests for a lock that no signal has interrupted
 
 	mu      sync.Mutex // a leaf lock
 	refused []refusedWrite
@@ -49,6 +52,12 @@ type machineFile struct {
 	ino, kind uint64
 }
 
+// A machineHandle is an open file and its node ID.
+type machineHandle struct {
+	*os.File
+	id uint64
+}
+
 // A refusedWrite is a change that a program has tried. isNeeded is false if programs do without it.
 type refusedWrite struct {
 	path     string
@@ -60,7 +69,7 @@ func (m *machineFS) serve(fd int, plan *sandboxinit.Plan, fail func(error)) {
 	m.RawFileSystem, m.device = fuse.NewDefaultRawFileSystem(), os.NewFile(uintptr(fd), "fuse")
 	m.owner, m.files = fuse.Owner{Uid: uint32(plan.UID), Gid: uint32(plan.UID)}, make([]machineFile, fuse.FUSE_ROOT_ID+1)
 	m.ids, m.cached = map[machineFile]uint64{}, map[uint64]syscall.Timespec{}
-	m.handles = map[uint64]*os.File{}
+	m.handles = map[uint64]machineHandle{}
 
 	go onOwnThread(func() {
 		defer m.release()
@@ -69,18 +78,9 @@ func (m *machineFS) serve(fd int, plan *sandboxinit.Plan, fail func(error)) {
 			return
 		}
 
-		b := bufferPool.Get().(*fuseBuffers)
-		defer bufferPool.Put(b)
-		protocol := newProtocol(m, 0, func(any) fuse.Status { return fuse.EIO })
-		for {
-			n, err := m.device.Read(b.in[:])
-			if err != nil && !errors.Is(err, unix.ENOENT) { // the latter: the request was interrupted
-				return
-			}
-			if err == nil && b.needsReply() {
-				_, _ = m.device.Write(b.out[:b.handle(protocol, n)]) // fails if no process waits for it
-			}
-		}
+		protocol := newProtocol(m, fuse.CAP_FLOCK_LOCKS|fuse.CAP_POSIX_LOCKS, func(any) fuse.Status { return fuse.EIO })
+		answer := func(b *fuseBuffers, n int) []byte { return b.handle(protocol, n) }
+		_ = serveFUSE(m.device, answer, func(unique uint64) { m.waiting.Delete(unique) }) // a program gets ENOTCONN
 	})
 }
 
@@ -159,6 +159,10 @@ func (m *machineFS) use(f machineFile, look func(fd int) error) fuse.Status {
 	return fuse.ToStatus(err)
 }
 
+// machineTimeout is how long the kernel may cache what a new lookup of a file does not depend on.
+// It is also the coarsest unit of a file system's times.
+const machineTimeout = 2 * time.Second
+
 func (m *machineFS) Lookup(_ <-chan struct{}, h *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
 	f := m.files[h.NodeId]
 	f.below = path.Join(f.below, name)
@@ -178,12 +182,17 @@ func (m *machineFS) Lookup(_ <-chan struct{}, h *fuse.InHeader, name string, out
 
 	out.FromStat(&st)
 	out.NodeId, out.Ino, out.Owner = m.ids[f], m.ids[f], m.owner
+	if f.kind == unix.S_IFDIR { // its node stands for a path, and so for a directory that replaces it
+		out.SetEntryTimeout(machineTimeout)
+	} else if f.below != "." { // each use of its path renews these
+		out.SetAttrTimeout(machineTimeout)
+	}
 	return fuse.OK
 }
 
 func (m *machineFS) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) (status fuse.Status) {
 	st := syscall.Stat_t{Mode: unix.S_IFDIR | 0o555}
-	if open := m.handles[in.Fh()]; open != nil { // it may have lost its name
+	if open, ok := m.handles[in.Fh()]; ok { // it may have lost its name
 		status = fuse.ToStatus(syscall.Fstat(int(open.Fd()), &st))
 	} else if in.NodeId != fuse.FUSE_ROOT_ID {
 		status = m.use(m.files[in.NodeId], func(fd int) error { return syscall.Fstat(fd, &st) })
@@ -224,15 +233,29 @@ func (m *machineFS) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) 
 		return fuse.ToStatus(err)
 	}
 	out.Fh = uint64(file.Fd()) + 1
-	m.handles[out.Fh] = file
-
-	var st syscall.Stat_t
-	if syscall.Fstat(int(file.Fd()), &st) == nil && m.cached[in.NodeId] == st.Ctim && mode == unix.O_RDONLY {
+	m.handles[out.Fh] = machineHandle{file, in.NodeId}
+	if !m.hasChanged(m.handles[out.Fh]) && mode == unix.O_RDONLY {
 		out.OpenFlags = fuse.FOPEN_KEEP_CACHE
 	}
-	m.cached[in.NodeId] = st.Ctim
 	return fuse.OK
 }
+
+// hasChanged reports whether the kernel must drop the pages of a file, and takes that as done.
+func (m *machineFS) hasChanged(h machineHandle) bool {
+	var st syscall.Stat_t
+	if syscall.Fstat(int(h.Fd()), &st) == nil && m.cached[h.id] == st.Ctim {
+		return false
+	}
+
+	delete(m.cached, h.id)
+	if time.Since(time.Unix(st.Ctim.Unix())) > machineTimeout { // or the next change may have the same time
+		m.cached[h.id] = st.Ctim
+	}
+	return true
+}
+
+// After ENOSYS the kernel no longer asks at each close.
+func (m *machineFS) Flush(<-chan struct{}, *fuse.FlushIn) fuse.Status { return fuse.ENOSYS }
 
 func (m *machineFS) Read(_ <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
 	n, err := m.handles[in.Fh].ReadAt(buf[:in.Size], int64(in.Offset))

@@ -50,6 +50,10 @@ var actions = map[string]func(args []string) error{
 		}
 		return nil
 	},
+	"share": func(a []string) error {
+		fd, err := unix.Open(a[0], unix.O_RDONLY, 0)
+		return errors.Join(err, unix.FcntlFlock(uintptr(fd), unix.F_SETLK, &unix.Flock_t{Type: unix.F_RDLCK}))
+	},
 	"refusals": checkRefusals,
 	"memfd":    func([]string) error { _, err := unix.MemfdCreate("x", 0); return err },
 	"namespace": func([]string) error {

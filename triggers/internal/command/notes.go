@@ -30,6 +30,7 @@ type misses struct {
 	links     []string // symbolic links that it was not allowed to make
 	atHome    []string // the labels of what it looked for in ~/.cache
 	access    []string // paths whose mode or owner is not the one that it has set
+	asRoot    []string // paths to which a trial, which runs as root, has given an owner or group
 	anyWrites []string // all that it could not write, also what programs do without
 }
 

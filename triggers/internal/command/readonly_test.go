@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/triggers/internal/overlay"
 	"github.com/wakefs/wakefs/triggers/terminal"
@@ -77,5 +80,47 @@ func TestInstallationsAreNotWatched(t *testing.T) {
 	got := watchedPaths(spec, &typed{Terminal: &overlay.Terminal{Record: record}})
 	if !slices.Equal(got, []string{"/srv/lab", "/srv/to", "/usr/share/lab"}) {
 		t.Errorf("%q", got)
+	}
+}
+
+// The judge is the machine's kernel, which holds this test's locks.
+func TestLocksReachTheMachineAsOnAMachine(t *testing.T) {
+	t.Parallel()
+	dir := machineDir(t)
+	replaceFile(t, dir+"/a", "old")
+	file, err := os.OpenFile(dir+"/a", os.O_RDWR, 0)
+	if err == nil {
+		defer file.Close()
+		err = errors.Join(unix.Flock(int(file.Fd()), unix.LOCK_EX),
+			unix.FcntlFlock(file.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// The script has the old content in its cache when it asks for the lock.
+	w := newWorld(t, nil, dir)
+	spec := w.commandLine("", `exec 8<$D/a 9<$D/a; head -c 1 <&8 >/dev/null
+		flock -ns 9 && exit 1; flock -s -w 0.05 9 && exit 2; $SELF act share $D/a >/dev/null && exit 3
+		echo waits; flock -s 9; cat <&9; $SELF act share $D/a`)
+	self, _ := w.launcher.Policy.Find("self")
+	spec.Env, spec.NodePaths, spec.Combined = []string{"D=" + dir, "SELF=" + self}, []string{dir}, true
+	p, err := w.launcher.Start(&spec, w.call)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var out string
+	for e := p.Next(time.Hour); e.Kind != Ended; e = p.Next(time.Hour) {
+		if out += string(e.Data); out == "waits\n" {
+			_, err := file.WriteAt([]byte("new"), 0)
+			err = errors.Join(err, unix.FcntlFlock(file.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_UNLCK}))
+			if err := errors.Join(err, unix.Flock(int(file.Fd()), unix.LOCK_UN)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if exit, err := p.Wait(); err != nil || exit.Code != 0 || out != "waits\nnew" {
+		t.Errorf("%+v, %v, after %q", exit, err, out)
 	}
 }

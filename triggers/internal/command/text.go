@@ -19,6 +19,8 @@ import (
 // repeatNew begins the advice for a command line.
 const repeatNew = "repeat `wakefs function new` with"
 
+const whoseGroups = "A function can set the groups of its owner's account; see `wakefs user add --help`"
+
 // notes explains the differences. Each note follows the program's name.
 func (d *differences) notes(isTyped, hasSucceeded bool) (notes []string) {
 	add := func(paths []string, format string) {
@@ -49,7 +51,8 @@ func (d *differences) notes(isTyped, hasSucceeded bool) (notes []string) {
 	if hasSucceeded {
 		add(d.kept, "wrote beside its script or into its home folder; that is kept for its next run, as %s")
 		add(d.access, "set a mode, owner or group that was not applied to %s: the function's owner may not set it, "+
-			"users who cannot read the sources could then read the file, or it is a bit such as setuid")
+			"users who cannot read the sources could then read the file, or it is a bit such as setuid. "+whoseGroups)
+		add(d.asRoot, "set the owner or group of %s, which a trial applies as root; only root's functions can give a file away. "+whoseGroups)
 		add(d.extended, "has begun %s anew by appending; if it needs what the terminal has under that name, copy that in front")
 	}
 	add(d.unnamedDirs, "created %s, which the next call will not see; if it needs that, "+toKeep)
@@ -131,13 +134,15 @@ func errLosesInput(l loss) error {
 		l.path, l.refused, toWriteInWakefs, flagValue(l.refused))
 }
 
-// errUninstalled is not permanent, since another node may have the program.
+// ErrUninstalled is the cause of the error for a program that the terminal has and the node lacks.
+var ErrUninstalled = errors.New("a program is not installed")
+
 func errUninstalled(name string) error {
-	return fmt.Errorf("it could not start %s, which the terminal has; install that on this node. If it lies outside /usr, "+
+	return errorf(ErrUninstalled, "it could not start %s, which the terminal has; install that on a node. If it lies outside /usr, "+
 		"add the line `if false; then %[1]s; fi` to the script, so that the function declares its folder", name)
 }
 
-// errUnlinked is not permanent either.
+// errUnlinked is not permanent, since another node may have the library.
 func errUnlinked(complaint []byte) error {
 	return fmt.Errorf("a program lacks a library (%q), and the script went on without that program; "+
 		"repair its installation on this node", complaint)

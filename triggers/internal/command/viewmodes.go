@@ -2,11 +2,14 @@ package command
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
+	"os"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -57,13 +60,28 @@ func (v *view) noteChosen(n *node, in *fuse.SetAttrIn) {
 		}
 	}
 
-	// All files seem to be the program's, so cp -p and tar ask for that owner.
-	if uid, ok := in.GetUID(); ok && uid != v.owner.Uid {
-		n.chosen.UID = &uid
+	if uid, ok := in.GetUID(); ok {
+		chooseID(&n.chosen.UID, uid, v.owner.Uid)
 	}
-	if gid, ok := in.GetGID(); ok && gid != v.owner.Gid {
-		n.chosen.GID = &gid
+	if gid, ok := in.GetGID(); ok {
+		chooseID(&n.chosen.GID, gid, v.owner.Gid)
 	}
+}
+
+// chooseID ignores the program's own ID. All files seem to have it, so cp -p and tar ask for it.
+func chooseID(chosen **uint32, id, own uint32) {
+	if id != own && id != sandboxinit.NoID {
+		*chosen = &id
+	}
+}
+
+// SetXAttr serves only a chown that the init process passes on; see sandboxinit.OwnerXattr.
+func (v *view) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name string, value []byte) fuse.Status {
+	chown := fuse.SetAttrInCommon{InHeader: in.InHeader, Valid: fuse.FATTR_UID | fuse.FATTR_GID}
+	if _, err := fmt.Sscan(string(value), &chown.Uid, &chown.Gid); err != nil || name != sandboxinit.OwnerXattr || v.typed == nil {
+		return fuse.ENOTSUP
+	}
+	return v.SetAttr(cancel, &fuse.SetAttrIn{SetAttrInCommon: chown}, new(fuse.AttrOut))
 }
 
 // accessSetter is an optional interface of a wake.Host.
@@ -92,6 +110,8 @@ func (v *view) applyChosen(n *node, isResult bool) error {
 	isWhole, err := host.SetAccess(p, sources, change)
 	if !isWhole {
 		record(&v.misses.access, p)
+	} else if v.typed.realHome != "" && os.Geteuid() != 0 && (change.UID != nil || change.GID != nil) {
+		record(&v.misses.asRoot, p)
 	}
 	return err
 }

@@ -38,7 +38,7 @@ type connection struct {
 // connect serves a mount until the last process of its sandbox has gone, and then closes fd.
 func connect(fd int, v *view) *connection {
 	c := &connection{RawFileSystem: v, device: os.NewFile(uintptr(fd), "fuse"), view: v, ended: make(chan struct{})}
-	go c.serve(fd, newProtocol(c, fuse.CAP_WRITEBACK_CACHE|fuse.CAP_DONT_MASK, func(cause any) fuse.Status {
+	go c.serve(newProtocol(c, fuse.CAP_WRITEBACK_CACHE|fuse.CAP_DONT_MASK, func(cause any) fuse.Status {
 		return c.view.status(fmt.Errorf("internal error in the program's file system: %v", cause))
 	}))
 	return c
@@ -52,57 +52,53 @@ func newProtocol(files fuse.RawFileSystem, capabilities uint64, onPanic func(cau
 	})
 }
 
-// The offsets in the header of a request, and the requests that have no reply.
+// The offsets in a request, and the requests that have no reply.
 const (
-	offsetOpcode, offsetNode             = 4, 16
-	opForget, opInterrupt, opBatchForget = 2, 36, 42
+	offsetOpcode, offsetUnique, offsetNode, offsetBody = 4, 8, 16, 40
+	opForget, opInterrupt, opBatchForget               = 2, 36, 42
 )
 
-func (b *fuseBuffers) needsReply() bool {
-	op := binary.NativeEndian.Uint32(b.in[offsetOpcode:])
-	return op != opForget && op != opInterrupt && op != opBatchForget
-}
+func (b *fuseBuffers) number(offset int) uint64 { return binary.NativeEndian.Uint64(b.in[offset:]) }
 
-// serve answers the kernel's requests in turn.
-func (c *connection) serve(fd int, protocol *fuse.ProtocolServer) {
-	defer close(c.ended)
-	defer c.device.Close()
+// serveFUSE answers the kernel's requests in turn, until the device fails. answer returns the reply
+// to a request of n bytes, or nil. interrupt is told the ID of a request that has met a signal.
+func serveFUSE(device *os.File, answer func(b *fuseBuffers, n int) []byte, interrupt func(unique uint64)) error {
 	b := bufferPool.Get().(*fuseBuffers)
 	defer bufferPool.Put(b)
 
 	for {
-		n, err := unix.Read(fd, b.in[:])
-		if err == unix.EINTR || err == unix.ENOENT { // the latter: the request was interrupted
-			continue
-		}
-		if err != nil {
-			c.noteEnd(err)
-			return
-		}
-
-		if !b.needsReply() {
-			continue
-		}
-		if size := c.answer(protocol, b, n); size > 0 {
-			_, _ = unix.Write(fd, b.out[:size]) // fails if no process waits for it any more
+		n, err := device.Read(b.in[:])
+		switch op := binary.NativeEndian.Uint32(b.in[offsetOpcode:]); {
+		case errors.Is(err, unix.ENOENT): // the request was interrupted
+		case err != nil:
+			return err
+		case op == opInterrupt:
+			interrupt(b.number(offsetBody))
+		case op != opForget && op != opBatchForget:
+			if reply := answer(b, n); len(reply) > 0 {
+				_, _ = device.Write(reply) // fails if no process waits for it any more
+			}
 		}
 	}
 }
 
-func (c *connection) noteEnd(err error) {
+func (c *connection) serve(protocol *fuse.ProtocolServer) {
+	defer close(c.ended)
+	defer c.device.Close()
+	err := serveFUSE(c.device, func(b *fuseBuffers, n int) []byte { return c.answer(protocol, b, n) }, func(uint64) {})
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err != unix.ENODEV && err != unix.ECONNABORTED && c.view != nil {
+	if !errors.Is(err, unix.ENODEV) && !errors.Is(err, unix.ECONNABORTED) && c.view != nil {
 		c.view.fail(fmt.Errorf("read a request of the program's file system: %w", err))
 	}
 }
 
-// answer writes the reply to a request of n bytes, and returns its size.
-func (c *connection) answer(protocol *fuse.ProtocolServer, b *fuseBuffers, n int) int {
+func (c *connection) answer(protocol *fuse.ProtocolServer, b *fuseBuffers, n int) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.view == nil || !c.view.ids.has(binary.NativeEndian.Uint64(b.in[offsetNode:])) {
-		return errorReply(b, fuse.Status(unix.ESTALE))
+	if c.view == nil || !c.view.ids.has(b.number(offsetNode)) {
+		return message(-int32(unix.ESTALE), b.number(offsetUnique), nil)
 	}
 
 	c.view.call.Lock.Lock()
@@ -110,12 +106,15 @@ func (c *connection) answer(protocol *fuse.ProtocolServer, b *fuseBuffers, n int
 	return b.handle(protocol, n)
 }
 
-func (b *fuseBuffers) handle(protocol *fuse.ProtocolServer, n int) int {
+func (b *fuseBuffers) handle(protocol *fuse.ProtocolServer, n int) []byte {
 	size, status := protocol.HandleRequest([][]byte{b.in[:n]}, [][]byte{b.out[:]})
-	if !status.Ok() {
-		return errorReply(b, status)
+	switch {
+	case !status.Ok():
+		return message(-int32(status), b.number(offsetUnique), nil)
+	case -fuse.Status(binary.NativeEndian.Uint32(b.out[4:])) == repliesLater:
+		return nil
 	}
-	return size
+	return b.out[:size]
 }
 
 // attach makes the connection serve a new view.
@@ -154,23 +153,19 @@ func (c *connection) forget(v *view) bool {
 
 // invalidation returns the notification FUSE_NOTIFY_INVAL_ENTRY for a name.
 func invalidation(e entry) []byte {
-	const header, code = 32, 3
-	b := slices.Concat(make([]byte, header), []byte(e.name), []byte{0})
-	binary.NativeEndian.PutUint32(b[0:], uint32(len(b)))
-	binary.NativeEndian.PutUint32(b[4:], code)
-	binary.NativeEndian.PutUint64(b[16:], e.dir.id)
-	binary.NativeEndian.PutUint32(b[24:], uint32(len(e.name)))
-	return b
+	const code = 3
+	body := binary.NativeEndian.AppendUint64(nil, e.dir.id)
+	body = binary.NativeEndian.AppendUint32(body, uint32(len(e.name)))
+	return message(code, 0, slices.Concat(body, make([]byte, 4), []byte(e.name), []byte{0}))
 }
 
-// errorReply writes the reply to a request that could not be parsed, and returns its size. Both
-// headers have the ID of the request at offset 8.
-func errorReply(b *fuseBuffers, status fuse.Status) int {
-	const size = 16
-	binary.NativeEndian.PutUint32(b.out[0:], size)
-	binary.NativeEndian.PutUint32(b.out[4:], uint32(-status))
-	copy(b.out[8:size], b.in[8:size])
-	return size
+// message returns the reply to a request, whose code is minus an errno, or without a request's ID
+// a notification.
+func message(code int32, unique uint64, body []byte) []byte {
+	const header = 16
+	b := binary.NativeEndian.AppendUint32(nil, uint32(header+len(body)))
+	b = binary.NativeEndian.AppendUint32(b, uint32(code))
+	return append(binary.NativeEndian.AppendUint64(b, unique), body...)
 }
 
 // writing reports whether the kernel has a file open for writing.

@@ -67,6 +67,7 @@ type Dispatcher struct {
 		networked   int                             // calls on this node that wait for the network
 		spareTimer  bool                            // a timer wakes a runner when a spare slot opens
 		grants      map[string]run.NeededGrants     // of the triggers that need grants
+		lacks       map[lack]int64                  // see tried.go; the values are by now
 		runnable    []string                        // last result of run.NodeGrants
 		idle        bool                            // the node is idle
 		cpuIdle     float64                         // last result of Options.Idle
@@ -105,6 +106,7 @@ func NewDispatcher(o Options) *Dispatcher {
 	d.mu.q = q
 	d.mu.idle, d.mu.cpuIdle = true, 1
 	d.mu.triggers = make(map[string]fs.Trigger)
+	d.mu.lacks = make(map[lack]int64)
 	d.mu.unselected = make(map[string]unselected)
 	d.mu.underway = make(map[fs.InvocationID]*activeCall)
 	d.mu.cond = sync.NewCond(&d.mu)

@@ -54,6 +54,10 @@ func (d *Dispatcher) execute(c *activeCall, prog *script.Program, a admission) (
 		d.noteRun(x, spec, end)
 		x.history.FilesGone = retry.DependsOnFiles(end, policy, x.history) && d.gone(c.ctx, x.call)
 		decision := retry.Decide(end, policy, x.history)
+		lacksProgram := end.Kind == run.EndPostponed && end.Failure.Unfit
+		if lacksProgram && d.noteLack(lack{x.trigger.Name, x.entry.NodeID}) {
+			decision.Delay = 0
+		}
 		if back, ended := d.apply(x, end, &decision); ended {
 			return back, x.used
 		}

@@ -71,6 +71,9 @@ func (r *runner) build() (err error) {
 	if r.traits.Landlock, err = dropPrivileges(&r.plan); err != nil {
 		return err
 	}
+	if r.plan.UserNS {
+		_ = forwardChown(uint32(r.plan.UID)) // below another listener, chown reports EINVAL itself
+	}
 	r.pristine = readResidue()
 	return nil
 }

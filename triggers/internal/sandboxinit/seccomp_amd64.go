@@ -12,3 +12,8 @@ var archCalls = []uint32{
 	unix.SYS_ARCH_PRCTL, unix.SYS_GETPGRP, unix.SYS_PAUSE, unix.SYS_ALARM, unix.SYS_TIME, unix.SYS_POLL,
 	unix.SYS_SELECT, unix.SYS_EPOLL_CREATE, unix.SYS_EPOLL_WAIT, unix.SYS_EVENTFD,
 }
+
+var archChownCalls = []chownCall{
+	{number: unix.SYS_CHOWN, fd: -1, name: 0, uid: 1, flag: -1},
+	{number: unix.SYS_LCHOWN, fd: -1, name: 0, uid: 1, flag: -1, noFollow: true},
+}
