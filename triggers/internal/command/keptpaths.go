@@ -1,6 +1,8 @@
 package command
 
 import (
+	"io/fs"
+	"os"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -12,31 +14,20 @@ import (
 // and folders that had those paths at its start, and its overlays remember each name that a program
 // has looked up.
 
-// A fileID identifies a file of the machine. It is zero for a path that is missing or hangs.
-type fileID struct{ device, inode uint64 }
-
-// identify returns the files that the binds of a new sandbox would show.
-func identify(binds []sandboxinit.Bind) []fileID {
-	ids := make([]fileID, len(binds))
+// identify returns the files that the binds of a new sandbox would show. A path that is missing or
+// hangs has nil.
+func identify(binds []sandboxinit.Bind) []fs.FileInfo {
+	files := make([]fs.FileInfo, len(binds))
 	for i, b := range binds {
-		stat := func() (fileID, error) {
-			var st unix.Stat_t
-			err := unix.Stat(b.Path, &st)
-			return fileID{st.Dev, st.Ino}, err
-		}
-
-		if b.Extra {
-			ids[i], _ = lookAt(b.Path, stat)
-		} else {
-			ids[i], _ = stat()
-		}
+		files[i], _ = statBind(b)
 	}
-	return ids
+	return files
 }
 
 // refreshPaths makes the sandbox show the machine's present files, and reports whether it could.
 func (s *sandbox) refreshPaths() bool {
-	if !slices.Equal(s.bound, identify(s.plan.Binds)) {
+	isSame := func(a, b fs.FileInfo) bool { return a == b || os.SameFile(a, b) }
+	if !slices.EqualFunc(s.bound, identify(s.plan.Binds), isSame) {
 		return false
 	}
 

@@ -131,21 +131,20 @@ func (p *Policy) Find(name string) (string, error) {
 	if !ok {
 		return "", errorf(fs.ErrPermission, "this node does not allow it; run %s on it", allowCommand)
 	}
-	if file == "" {
-		return p.locate(name, "")
+	if file != "" {
+		return lookAt(file, func() (string, error) { return p.checkFile(file) })
 	}
-	return lookAt(file, func() (string, error) { return p.locate(name, file) })
+
+	if file = search(name); file == "" {
+		return "", errorf(fs.ErrNotExist,
+			"it is not installed in /usr/bin or /usr/local/bin; install it, or declare //wake:allow run %s=FILE", name)
+	}
+	return p.checkFile(file)
 }
 
-// locate is like Find. It searches for the program if file is empty.
-func (p *Policy) locate(name, file string) (string, error) {
-	if file == "" {
-		file = search(name)
-		if file == "" {
-			return "", errorf(fs.ErrNotExist,
-				"it is not installed in /usr/bin or /usr/local/bin; install it, or declare //wake:allow run %s=FILE", name)
-		}
-	} else if !executable(file) {
+// checkFile returns the file of a program if a sandbox can start it.
+func (p *Policy) checkFile(file string) (string, error) {
+	if !executable(file) {
 		return "", errorf(fs.ErrNotExist, "%s is not an executable file; install it, or correct that path", file)
 	}
 	target, err := filepath.EvalSymlinks(file)
@@ -276,17 +275,17 @@ func (p *Policy) bind(at string) (b sandboxinit.Bind, exists bool) {
 	}
 
 	b = sandboxinit.Bind{Path: at, Extra: slices.Contains(p.paths, at), Target: p.targets[at]}
-	isFile := func() (bool, error) {
-		info, err := os.Stat(at)
-		return err == nil && !info.IsDir(), err
-	}
-	var err error
-	if b.Extra {
-		b.File, err = lookAt(at, isFile)
-	} else {
-		b.File, err = isFile()
-	}
+	info, err := statBind(b)
+	b.File = err == nil && !info.IsDir()
 
 	// The init process may wait for a path that hangs, since it can be killed.
 	return b, err == nil || errors.Is(err, ErrHangs)
+}
+
+// statBind is os.Stat. Only a path that is not the system's may hang.
+func statBind(b sandboxinit.Bind) (fs.FileInfo, error) {
+	if !b.Extra {
+		return os.Stat(b.Path)
+	}
+	return lookAt(b.Path, func() (fs.FileInfo, error) { return os.Stat(b.Path) })
 }

@@ -37,8 +37,8 @@ type sandbox struct {
 	waited  time.Duration // for a program, in whole maxIdle
 
 	// See keptpaths.go.
-	bound    []fileID // what the binds were before its start
-	overlays []int    // a descriptor from fspick(2) for each, or -1
+	bound    []os.FileInfo // what the binds were before its start
+	overlays []int         // a descriptor from fspick(2) for each, or -1
 }
 
 // spawn starts the init process. The caller must release the sandbox if that fails.

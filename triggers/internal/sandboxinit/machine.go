@@ -83,7 +83,7 @@ func (b *rootBuilder) replaceSettings() {
 	for _, name := range openSettings {
 		at := "/proc/sys/" + name
 		if unix.Access(newRoot+at, unix.F_OK) == nil {
-			b.detachFrom(newRoot+at, at, unix.MOUNT_ATTR_NODEV|unix.MOUNT_ATTR_NOEXEC)
+			b.detach(at, newRoot+at, true, unix.MOUNT_ATTR_RDONLY|unix.MOUNT_ATTR_NODEV|unix.MOUNT_ATTR_NOEXEC)
 			kept = append(kept, at)
 		}
 	}

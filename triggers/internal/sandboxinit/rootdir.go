@@ -1,6 +1,7 @@
 package sandboxinit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -63,17 +64,15 @@ func buildRoot(p *Plan, lacks *Message) error {
 	b.do("make the mounts private", func() error { return unix.Mount("", "/", "", unix.MS_PRIVATE|unix.MS_REC, "") })
 	// Copy these first, since newRoot may hide them.
 	for _, m := range p.Binds {
-		if m.Target != "" {
-			b.detachTarget(m)
-		} else if m.Link == "" {
-			b.detach(m.Path, unix.MOUNT_ATTR_NODEV)
+		if m.Link == "" {
+			b.detach(m.Path, cmp.Or(m.Target, m.Path), m.Target == "", unix.MOUNT_ATTR_RDONLY|unix.MOUNT_ATTR_NODEV)
 		}
 	}
 	for _, dev := range devices {
-		b.detach(dev, unix.MOUNT_ATTR_NOEXEC)
+		b.detach(dev, dev, true, unix.MOUNT_ATTR_RDONLY|unix.MOUNT_ATTR_NOEXEC)
 	}
 	if p.Scratch != "" {
-		b.detachWith(p.Scratch, "/tmp", unix.MOUNT_ATTR_NODEV)
+		b.detach("/tmp", p.Scratch, true, unix.MOUNT_ATTR_NODEV)
 	}
 	b.do("mount FUSE", func() error { return mountView(p.ExecView) })
 	b.mount("/proc", "proc", unix.MS_NOEXEC, "")
@@ -152,40 +151,29 @@ func (b *rootBuilder) mountTmp(p *Plan) {
 	b.mount("/dev/shm", "tmpfs", 0, memory)
 }
 
-// detach makes a read-only copy of what is mounted at and below a path. It needs Linux 5.12.
-func (b *rootBuilder) detach(at string, attr uint64) { b.detachFrom(at, at, attr) }
-
-// detachTarget is like detach, and follows no symbolic link on the way to the target.
-func (b *rootBuilder) detachTarget(m Bind) {
-	b.do("bind "+m.Path, func() error {
-		how := &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS}
-		target, err := unix.Openat2(unix.AT_FDCWD, m.Target, how)
-		if err != nil {
+// detach copies what is mounted at and below from, to be attached at a path. It needs Linux 5.12.
+func (b *rootBuilder) detach(at, from string, followsLinks bool, attr uint64) {
+	b.do("bind "+at, func() (err error) {
+		if b.trees[at], err = copyTree(from, followsLinks); err != nil {
 			return err
 		}
-		defer unix.Close(target)
-		return b.copyTree(target, "", m.Path, unix.MOUNT_ATTR_NODEV|unix.MOUNT_ATTR_RDONLY)
+		return unix.MountSetattr(b.trees[at], "", unix.AT_EMPTY_PATH|unix.AT_RECURSIVE,
+			&unix.MountAttr{Attr_set: attr | unix.MOUNT_ATTR_NOSUID})
 	})
 }
 
-// detachFrom is like detach, for a copy that is to be attached at another path.
-func (b *rootBuilder) detachFrom(from, at string, attr uint64) {
-	b.detachWith(from, at, attr|unix.MOUNT_ATTR_RDONLY)
-}
-
-// detachWith is like detachFrom, for a copy that may be writable.
-func (b *rootBuilder) detachWith(from, at string, attr uint64) {
-	b.do("bind "+at, func() error { return b.copyTree(unix.AT_FDCWD, from, at, attr) })
-}
-
-func (b *rootBuilder) copyTree(dir int, from, at string, attr uint64) error {
-	fd, err := unix.OpenTree(dir, from, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_RECURSIVE|unix.AT_EMPTY_PATH)
-	if err != nil {
-		return err
+func copyTree(from string, followsLinks bool) (int, error) {
+	const flags = unix.OPEN_TREE_CLONE | unix.OPEN_TREE_CLOEXEC | unix.AT_RECURSIVE | unix.AT_EMPTY_PATH
+	if followsLinks {
+		return unix.OpenTree(unix.AT_FDCWD, from, flags)
 	}
-	b.trees[at] = fd
-	return unix.MountSetattr(fd, "", unix.AT_EMPTY_PATH|unix.AT_RECURSIVE,
-		&unix.MountAttr{Attr_set: attr | unix.MOUNT_ATTR_NOSUID})
+
+	fd, err := unix.Openat2(unix.AT_FDCWD, from, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS})
+	if err != nil {
+		return -1, err
+	}
+	defer unix.Close(fd)
+	return unix.OpenTree(fd, "", flags)
 }
 
 // attach puts a detached copy, or a symbolic link, into the new root.

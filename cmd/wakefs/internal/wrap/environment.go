@@ -146,6 +146,15 @@ func ask(file string, args ...string) ([]string, error) {
 	return strings.Split(strings.TrimSuffix(string(out), "\n"), "\n"), nil
 }
 
+// targetOf returns the path to which a symbolic link leads, or "" for anything else.
+func targetOf(link string) string {
+	target, err := os.Readlink(link)
+	if err != nil || filepath.IsAbs(target) {
+		return target
+	}
+	return filepath.Join(filepath.Dir(link), target)
+}
+
 // maxLinks is how many symbolic links Linux follows in one path.
 const maxLinks = 40
 
@@ -156,12 +165,9 @@ func (e *environment) addProgram(file string) error {
 		if !strings.HasPrefix(at, "/etc/alternatives/") {
 			e.addPath(installationOf(at))
 		}
-		target, err := os.Readlink(at)
-		if err != nil { // it is no link
+		target := targetOf(at)
+		if target == "" {
 			break
-		}
-		if !filepath.IsAbs(target) {
-			target = filepath.Join(filepath.Dir(at), target)
 		}
 		at = target
 	}

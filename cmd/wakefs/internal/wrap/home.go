@@ -59,7 +59,10 @@ func (b *builder) addFromHome(m *mentions) error {
 			addOnce(&paths, filepath.Join(b.home, e.Name()))
 		}
 	}
+	return b.suggestAll(paths)
+}
 
+func (b *builder) suggestAll(paths []string) error {
 	for _, local := range paths {
 		if err := b.suggest(local); err != nil {
 			return err

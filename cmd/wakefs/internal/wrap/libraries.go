@@ -56,14 +56,7 @@ func (e *environment) addLinkedPackages(dirs ...string) {
 				e.addLinkedPackages(p)
 			}
 
-			target, err := os.Readlink(p)
-			if err != nil { // it is no link
-				continue
-			}
-			if !filepath.IsAbs(target) {
-				target = filepath.Join(dir, target)
-			}
-			target, err = filepath.Abs(target)
+			target, err := filepath.Abs(targetOf(p)) // for anything but a link, that is here
 			if err == nil && !withinAny(here, []string{target}) && !withinAny(target, dirs) {
 				e.addExisting([]string{target})
 			}

@@ -36,7 +36,6 @@ func (b *builder) checkOptions() error {
 		}
 	}
 
-	o.Env = slices.Clone(o.Env)
 	for i, variable := range o.Env {
 		name, value, hasValue := strings.Cut(variable, "=")
 		if !hasValue {
@@ -182,4 +181,4 @@ func ShellWord(word string) string {
 }
 
 // ShellLine is ShellWord for a whole command.
-func ShellLine(words []string) string { return joinAs(words, ShellWord, " ") }
+func ShellLine(words []string) string { return strings.Join(mapped(words, ShellWord), " ") }

@@ -127,13 +127,6 @@ func mayUseResults(files map[string]string) bool {
 	})
 }
 
+// resultsOption captures the option by which a script in Python takes a folder.
 var resultsOption = regexp.MustCompile(
 	`(?:add_argument|add_option|option)\(\s*(?:["']-\w["'],\s*)?["'](-o|--out(?:put)?(?:[-_]?(?:dir|folder))?)["']`)
-
-// optionForResults returns the option by which a script in Python takes a folder, or "".
-func optionForResults(text string) string {
-	if match := resultsOption.FindStringSubmatch(text); match != nil {
-		return match[1]
-	}
-	return ""
-}

@@ -127,10 +127,9 @@ var fileName = regexp.MustCompile(`["'/]([\w-]+\.[A-Za-z]\w*)`)
 func fixedNames(files map[string]string) (names []string) {
 	const most = 20
 	for _, p := range slices.Sorted(maps.Keys(files)) {
-		for _, match := range fileName.FindAllStringSubmatch(newMentions(files[p]).text, -1) {
-			_, isOwn := files[match[1]]
-			if !isOwn && !slices.Contains(names, match[1]) && len(names) < most {
-				names = append(names, match[1])
+		for _, name := range captured(fileName, commentLine.ReplaceAllString(files[p], "")) {
+			if _, isOwn := files[name]; !isOwn && len(names) < most {
+				addOnce(&names, name)
 			}
 		}
 	}
@@ -154,15 +153,11 @@ var (
 )
 
 func newMentions(text string) *mentions {
-	m := &mentions{text: commentLine.ReplaceAllString(text, "")}
-	for _, line := range importLine.FindAllString(m.text, -1) {
-		m.modules = append(m.modules, moduleName.FindAllString(line, -1)...)
+	text = commentLine.ReplaceAllString(text, "")
+	imports := strings.Join(importLine.FindAllString(text, -1), "\n")
+	return &mentions{
+		text: text, modules: moduleName.FindAllString(imports, -1), globs: captured(relativeGlob, text), computed: computedGlobs(text),
 	}
-	for _, match := range relativeGlob.FindAllStringSubmatch(m.text, -1) {
-		m.globs = append(m.globs, match[1])
-	}
-	m.computed = computedGlobs(m.text)
-	return m
 }
 
 var moduleExtensions = []string{".py", ".pm", ".rb", ".js", ".mjs", ".cjs", ".json", ".lua"}

@@ -115,13 +115,7 @@ func (b *builder) addSettings() error {
 			paths = append(paths, b.followInHome(line))
 		}
 	}
-
-	for _, local := range paths {
-		if err := b.suggest(local); err != nil {
-			return err
-		}
-	}
-	return nil
+	return b.suggestAll(paths)
 }
 
 // leavesOutKeys reports whether a path has private keys, and if so, notes it for warnOfKeys.

@@ -21,12 +21,8 @@ var functionText string
 
 var functionTemplate = template.Must(template.New("").Funcs(template.FuncMap{
 	"quote": strconv.Quote,
-	"list":  func(words []string) string { return joinAs(words, strconv.Quote, ", ") },
+	"list":  func(words []string) string { return strings.Join(mapped(words, strconv.Quote), ", ") },
 }).Parse(functionText))
-
-func joinAs(words []string, form func(string) string, separator string) string {
-	return strings.Join(mapped(words, form), separator)
-}
 
 // source returns the function's Go file.
 func (b *builder) source() (string, error) {
@@ -38,7 +34,9 @@ func (b *builder) source() (string, error) {
 	case b.o.isPerFolder():
 		subfolders = "mirror"
 	default:
-		b.Shared = fixedResults(slices.Concat(b.Command, b.o.Env))
+		for _, word := range slices.Concat(b.Command, b.o.Env) {
+			b.Shared = append(b.Shared, captured(fixedResult, word)...)
+		}
 		texts := maps.Clone(b.Files)
 		delete(texts, b.Record)
 		delete(texts, b.record.Names)
@@ -72,7 +70,7 @@ func (b *builder) variables() []string {
 func (b *builder) directives() (lines []string) {
 	add := func(verb string, form func(string) string, words ...string) {
 		if len(words) > 0 {
-			lines = append(lines, verb+" "+joinAs(words, form, " "))
+			lines = append(lines, verb+" "+strings.Join(mapped(words, form), " "))
 		}
 	}
 
@@ -111,17 +109,8 @@ func (b *builder) directives() (lines []string) {
 	return lines
 }
 
+// fixedResult captures a file in {out} that an argument names alike for every input.
 var fixedResult = regexp.MustCompile(`\{out\}/([^{]+\.\w+)$`)
-
-// fixedResults returns the files in {out} that arguments name alike for every input.
-func fixedResults(words []string) (names []string) {
-	for _, word := range words {
-		if match := fixedResult.FindStringSubmatch(word); match != nil {
-			names = append(names, match[1])
-		}
-	}
-	return names
-}
 
 // literalGlob returns the word of a directive that matches just this name, or all below it if it
 // ends in a slash.

@@ -128,7 +128,7 @@ func New(o Options) (*Function, error) {
 		name: o.Name, origins: map[string]string{}, Files: map[string]string{}, modes: map[string]iofs.FileMode{},
 	}}
 	b.asked, b.sources = o, map[string]string{}
-	b.o.Env = slices.Clone(o.Env) // addArguments changes it
+	b.o.Env = slices.Clone(o.Env) // checkOptions and addArguments change it
 	b.State, b.home = path.Join("/state", o.Name), homeFolder()
 	b.entries, b.folders = map[string]terminal.Entry{}, map[string]bool{}
 	b.env = environment{bins: map[string]string{}, files: map[string]string{}}
@@ -142,15 +142,12 @@ func New(o Options) (*Function, error) {
 	steps := []func() error{
 		b.translateFolders, b.checkOptions, b.checkSchedule, b.checkUnit, b.checkHotFolder, b.addWithout, b.chooseCommand,
 		b.checkLine, b.addProgram, b.addArguments, b.addWith, b.addSettings, b.checkWarm, b.checkAppends,
-		b.addImplied, b.addCalled, b.env.useActive,
+		b.addImplied, b.addCalled, b.env.useActive, b.finishFiles,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return nil, err
 		}
-	}
-	if err := b.finishFiles(); err != nil {
-		return nil, err
 	}
 	b.warnOfMachine()
 
@@ -203,9 +200,9 @@ func (b *builder) chooseCommand() error {
 	}
 	b.Command = append(b.Command, "./"+main, "{file}")
 
-	switch option := optionForResults(text); {
-	case option != "":
-		b.Command = append(b.Command, option, "{out}")
+	switch options := captured(resultsOption, text); {
+	case options != nil:
+		b.Command = append(b.Command, options[0], "{out}")
 	case mayUseResults(b.Files):
 		b.Command = append(b.Command, "{out}")
 	case b.o.Stdout == "":
