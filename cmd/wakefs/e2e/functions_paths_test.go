@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -47,6 +48,23 @@ func TestDiscardedInputWarnsUntilDismissed(t *testing.T) {
 	if warnings("in/b") != 0 {
 		t.Error("the warning has returned")
 	}
+}
+
+// The script computes the program's name, so the function does not declare the folder that has it.
+func TestCallWaitsForAProgramOfItsScript(t *testing.T) {
+	n := startNode(t, allowRun(t, "bash")...)
+	n.inTerminal("f", `mkdir ~/bin; cp /bin/cat ~/bin/only-here; echo '$(echo only)-here "$1" | sort' >run.sh
+		PATH=~/bin:$PATH wakefs function new f --in /in --failed /failed -- bash run.sh {file}
+		cp -r f $top/mnt/triggers/; wakefs function wait`)
+
+	n.write("in/a", "text")
+	n.eventually("the call waits", func() error {
+		if log := n.ok("function", "logs", "f"); !strings.Contains(log, "again in 1m0s: run bash: it could not start only-here") {
+			return errors.New(log)
+		}
+		return nil
+	})
+	n.prints("cat in/a", "text")
 }
 
 // The kernel says what a script's chmod, chgrp and chown have given to whom.
