@@ -80,7 +80,8 @@ func (m *machineFS) serve(fd int, plan *sandboxinit.Plan, fail func(error)) {
 
 		protocol := newProtocol(m, fuse.CAP_FLOCK_LOCKS|fuse.CAP_POSIX_LOCKS, func(any) fuse.Status { return fuse.EIO })
 		answer := func(b *fuseBuffers, n int) []byte { return b.handle(protocol, n) }
-		_ = serveFUSE(m.device, answer, func(unique uint64) { m.waiting.Delete(unique) }) // a program gets ENOTCONN
+		// After an error, the program gets ENOTCONN.
+		_ = serveFUSE(m.device, answer, func(unique uint64) { m.waiting.Delete(unique) })
 	})
 }
 
@@ -248,7 +249,7 @@ func (m *machineFS) hasChanged(h machineHandle) bool {
 	}
 
 	delete(m.cached, h.id)
-	if time.Since(time.Unix(st.Ctim.Unix())) > machineTimeout { // or the next change may have the same time
+	if time.Since(time.Unix(st.Ctim.Unix())) > machineTimeout { // or a change may keep that time
 		m.cached[h.id] = st.Ctim
 	}
 	return true

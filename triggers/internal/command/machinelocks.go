@@ -15,7 +15,7 @@ import (
 // the kernel has cached of changed files.
 
 const (
-	// lockPoll is the interval of the attempts for a lock. A blocking call could not be interrupted.
+	// lockPoll is the interval between attempts. A blocking call could not be interrupted.
 	lockPoll = 10 * time.Millisecond
 	// repliesLater is the status of a request that another goroutine answers.
 	repliesLater = fuse.Status(unix.EINPROGRESS)

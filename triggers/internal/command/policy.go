@@ -135,7 +135,8 @@ func (p *Policy) Find(name string) (string, error) {
 		return lookAt(file, func() (string, error) { return p.checkFile(file) })
 	}
 
-	if file = search(name); file == "" {
+	file = search(name)
+	if file == "" {
 		return "", errorf(fs.ErrNotExist,
 			"it is not installed in /usr/bin or /usr/local/bin; install it, or declare //wake:allow run %s=FILE", name)
 	}

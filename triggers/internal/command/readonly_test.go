@@ -112,7 +112,8 @@ func TestLocksReachTheMachineAsOnAMachine(t *testing.T) {
 
 	var out string
 	for e := p.Next(time.Hour); e.Kind != Ended; e = p.Next(time.Hour) {
-		if out += string(e.Data); out == "waits\n" {
+		out += string(e.Data)
+		if out == "waits\n" {
 			_, err := file.WriteAt([]byte("new"), 0)
 			err = errors.Join(err, unix.FcntlFlock(file.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_UNLCK}))
 			if err := errors.Join(err, unix.Flock(int(file.Fd()), unix.LOCK_UN)); err != nil {

@@ -76,7 +76,8 @@ func serveChown(listener int) {
 
 	for errno := unix.Errno(0); errno == 0 || errno == unix.ENOENT; { // the latter: it was interrupted
 		var n notification
-		if errno = ioctl(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n)); errno == 0 {
+		errno = ioctl(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n))
+		if errno == 0 {
 			result, _ := n.chown().(unix.Errno)
 			response := struct {
 				id, value    uint64
@@ -92,9 +93,10 @@ func (n *notification) chown() error {
 	c := chownCalls[slices.IndexFunc(chownCalls, func(c chownCall) bool { return c.number == n.call })]
 	name := make([]byte, unix.PathMax)
 	if c.name >= 0 {
+		// The read ends with the last mapped page.
 		local := []unix.Iovec{{Base: &name[0], Len: unix.PathMax}}
 		remote := []unix.RemoteIovec{{Base: uintptr(n.args[c.name]), Len: unix.PathMax}}
-		if _, err := unix.ProcessVMReadv(int(n.pid), local, remote, 0); err != nil { // it ends with the last mapped page
+		if _, err := unix.ProcessVMReadv(int(n.pid), local, remote, 0); err != nil {
 			return err
 		}
 	}
