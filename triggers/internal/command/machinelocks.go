@@ -11,8 +11,8 @@ import (
 )
 
 // A program's lock on a file of machineFS is taken on the machine's file, so that the program does
-// not read a database while the machine writes it. As with NFS, a new lock also drops the pages that
-// the kernel has cached of changed files.
+// not read a database while the machine writes it. As with NFS, a new lock also drops the pages
+// that the kernel has cached of changed files.
 
 const (
 	// lockPoll is the interval between attempts. A blocking call could not be interrupted.
