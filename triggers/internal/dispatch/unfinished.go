@@ -23,7 +23,11 @@ type unfinishedLetters struct {
 	loaded bool              // those of earlier leaders have been read
 	files  feedindex.Index   // the letters whose files were unchanged at their last review
 	due    []fs.InvocationID // the others
+	known  int               // the size of files after all letters were last read
 }
+
+// spareEntries is how far files may grow before it is rebuilt without the letters that have ended.
+const spareEntries = 1000
 
 // holdUnfinished makes a dead letter of one invocation. It returns the invocation if that fails.
 func (d *Dispatcher) holdUnfinished(c *activeCall, one []fs.Invocation, why string) (again []fs.Invocation) {
@@ -77,6 +81,9 @@ func (d *Dispatcher) ReviewUnfinished(ctx context.Context) error {
 // all.
 func (d *Dispatcher) reviewDue(ctx context.Context) (err error) {
 	d.mu.Lock()
+	if u := &d.mu.unfinished; u.files.Len() > 2*u.known+spareEntries {
+		*u = unfinishedLetters{}
+	}
 	due, loaded := d.mu.unfinished.due, d.mu.unfinished.loaded
 	d.mu.unfinished.due = nil
 	d.mu.Unlock()
@@ -85,6 +92,9 @@ func (d *Dispatcher) reviewDue(ctx context.Context) (err error) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.mu.unfinished.loaded = err == nil
+		if !loaded {
+			d.mu.unfinished.known = d.mu.unfinished.files.Len()
+		}
 	}()
 	if !loaded {
 		return d.ReviewUnfinished(ctx)

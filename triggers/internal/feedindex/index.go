@@ -56,6 +56,9 @@ func (x *Index) Put(id fs.InvocationID, reads []fs.Pre) {
 	x.links[id] = links
 }
 
+// Len returns how many invocations are entered.
+func (x *Index) Len() int { return len(x.links) }
+
 // Has reports whether an invocation is entered.
 func (x *Index) Has(id fs.InvocationID) bool {
 	_, ok := x.links[id]

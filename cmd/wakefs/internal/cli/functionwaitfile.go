@@ -105,7 +105,8 @@ func (i *inquiry) awaited(name string) (list []outcome, pending bool) {
 		}
 		if isAwaited {
 			list = append(list, o)
-			pending = pending || o.State == "running" || (o.FileState == fs.FileWaiting && f.State == admin.StateLive)
+			waits := o.FileState == fs.FileWaiting || o.Cause == fs.StrayLoneMate.Cause() // its head may come hours later
+			pending = pending || o.State == "running" || (waits && f.State == admin.StateLive)
 		}
 	}
 	return list, pending

@@ -130,14 +130,17 @@ func (m *stateRun) run(ctx context.Context) error {
 
 // idsOfVersion returns the ID of a version, and those that it had under the function's former names.
 func (h *triggerHandlers) idsOfVersion(ctx context.Context, t *fs.Trigger, prefix string) ([]string, error) {
-	versions, err := h.session.TriggerVersions(ctx, t.Name)
-	if err != nil {
-		return nil, err
+	version := prefix
+	if len(prefix) < len(t.Version) { // a whole ID may be that of a version that is no longer kept
+		versions, err := h.session.TriggerVersions(ctx, t.Name)
+		if err != nil {
+			return nil, err
+		}
+		if version, err = pickVersion(t, versions, prefix); err != nil {
+			return nil, err
+		}
 	}
-	version, err := pickVersion(t, versions, prefix)
-	if err != nil {
-		return nil, err
-	}
+
 	note, err := h.session.Note(ctx, fs.FormerNote(t.Name))
 	if err != nil {
 		return nil, err
