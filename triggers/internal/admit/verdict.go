@@ -67,10 +67,11 @@ type Verdict struct {
 	// HalfWritten says that a part of its unit is unfinished, and holds up nothing.
 	HalfWritten bool
 
-	Ready  bool // its rule has `ready`
-	hidden bool // the function's owner cannot look at its path
-	File   gate.File
-	Reads  []fs.Pre // what the verdict depends on
+	Ready   bool // its rule has `ready`
+	hidden  bool // the function's owner cannot look at its path
+	deleted bool // it is a postponed arrival, whose file has been deleted since
+	File    gate.File
+	Reads   []fs.Pre // what the verdict depends on
 }
 
 func (v *Verdict) set(a action, reason string) {
@@ -93,6 +94,9 @@ func (v *Verdict) Shown() fs.Invocation {
 	inv := *v.Inv
 	if v.Ready && !v.hidden {
 		v.File.Describe(&inv.Event)
+	}
+	if v.deleted {
+		inv.Event.Type = fs.EventRemove
 	}
 	return inv
 }

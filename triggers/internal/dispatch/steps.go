@@ -60,6 +60,9 @@ func (d *Dispatcher) restart(c *activeCall, v *admit.Verdict) (again []fs.Invoca
 // the metadata knows what the last step has left of its input.
 func (d *Dispatcher) atPresentStep(c *activeCall) ([]fs.Invocation, error) {
 	picked := c.invocations[0]
+	if len(c.invocations) > 1 && c.waited {
+		return registry.StillWaiting(c.ctx, d.o.Meta, c.invocations), nil
+	}
 	if len(c.invocations) > 1 || !c.waited && picked.Event.Step == 0 {
 		return c.invocations, nil
 	}
@@ -90,8 +93,11 @@ const maxStepping = 10
 // Stepping returns the oldest events of a function that have asked for a further step.
 func (d *Dispatcher) Stepping(trigger string) (list []Stepping) {
 	d.mu.Lock()
-	steps := d.mu.q.Stepping(trigger)
+	steps, isBatch := d.mu.q.Stepping(trigger), d.mu.triggers[trigger].Batch > 0
 	d.mu.Unlock()
+	if isBatch { // its events are postponed, and simply wait
+		return nil
+	}
 
 	ids := slices.Sorted(maps.Keys(steps))
 	for _, id := range ids[:min(len(ids), maxStepping)] {
