@@ -138,12 +138,15 @@ SLOW_PACKAGES := ./bench/... ./cmd/wakefs-csi/... ./mount/posixtest ./mount/s3/s
 all-but = $$($(GO) list $(ORDERED) | grep -vxF "$$($(GO) list $(1))")
 UNIT_AND_JOURNEYS = $(PLAIN_NODES) WAKEFS_E2E=journeys $(TEST) -- $(TEST_FLAGS) -p $(AT_ONCE)
 
-# Its summary would list each slow test. `make report` names the tests that lacked something.
+REPORT = $(GO) run ./cmd/wakefs/dist/internal/report
+
+# The summary of gotestsum would list each skipped test. Ours has one line for each reason.
 .PHONY: test
 test: TEST += --hide-summary skipped
 test: deps build ## the quick unit tests, and each feature's main journey through a real mount
 	@./.ci/deps python3 curl
-	@$(UNIT_AND_JOURNEYS) -short $(call all-but,$(SLOW_PACKAGES))
+	@$(UNIT_AND_JOURNEYS) -short $(call all-but,$(SLOW_PACKAGES)); \
+	  tested=$$?; $(REPORT) -skips bin/results/$@.json && exit $$tested
 
 .PHONY: test-plain
 test-plain: deps build ## all unit tests without the race detector, and those journeys
@@ -223,7 +226,7 @@ gate-%:
 
 .PHONY: report
 report: ## the 30 slowest tests in bin/results; fails at an unexpected skip
-	@$(GO) run ./cmd/wakefs/dist/internal/report $(REPORT_FLAGS) bin/results/*.json
+	@$(REPORT) $(REPORT_FLAGS) bin/results/*.json
 
 .PHONY: test-slow
 test-slow: deps programs build ## the unit tests that make test skips as slow, unless test-race runs them in full

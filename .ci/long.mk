@@ -3,7 +3,7 @@
 # The gate has fixed seeds. The long targets take a new one, unless WAKEFS_SEED is set.
 LONG := campaign compiled databases fuzz-scripts jobs kernels kubernetes libraries limits model mounts \
   other-server posix race-all samples schedules seeds small soak soak-cluster stress survive systemd \
-  test-release upgrade whole-files wide
+  test-machines test-release upgrade whole-files wide
 SEED := $(or $(WAKEFS_SEED),$(shell echo $$((1 + RANDOM * 32768 + RANDOM))))
 $(LONG): export WAKEFS_SEED := $(SEED)
 $(LONG): seed
@@ -43,6 +43,13 @@ seeds: deps build ## each seeded unit test with 20 new seeds (SEEDS=N; PACKAGES=
 .PHONY: stress
 stress: deps build ## the tests with the build tag stress, one at a time; needs an idle machine
 	$(PROGRAMS) $(TEST) -- -timeout 20m -p 1 -parallel 1 $(call tagged,stress)
+
+.PHONY: test-machines
+test-machines: ## make test as root, as an ordinary user, and without /dev/fuse; needs root
+	@./.ci/deps fuse3
+	$(MAKE) --no-print-directory test
+	./.ci/as-ordinary-user make test
+	./.ci/with-fuse none make test
 
 .PHONY: test-release
 test-release: deps ## make a release twice in clones, compare the bytes, and follow the README in its archive

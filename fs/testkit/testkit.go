@@ -1,5 +1,5 @@
 // Package testkit is what the tests of many packages need: seeds, waiting for a condition, reserved
-// ports, simulated time and the removal of directories in use.
+// ports, simulated time, the removal of directories in use, and skipping without root or FUSE.
 package testkit
 
 import (

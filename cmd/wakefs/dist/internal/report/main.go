@@ -1,6 +1,7 @@
 // Report reads the files that `go test -json` has written for the passes of the gate. It prints the
 // slowest tests, and fails if a test was skipped for a reason that .ci/expected-skips lacks. With
-// -complete, it also fails if a test has run in no pass. Run it at the top of the checkout.
+// -complete, it also fails if a test has run in no pass. With -skips, it only counts the skipped
+// tests by reason, for the end of `make test`. Run it at the top of the checkout.
 package main
 
 import (
@@ -16,28 +17,38 @@ const module = "github.com/wakefs/wakefs/"
 
 func main() {
 	complete := flag.Bool("complete", false, "the files are those of all passes, so every test must have run")
+	skips := flag.Bool("skips", false, "only print a line for each reason for which tests were skipped")
 	flag.Parse()
 
-	if err := report(flag.Args(), *complete); err != nil {
+	all, err := read(flag.Args())
+	if err == nil && *skips {
+		fmt.Print(all.summarizeSkips())
+	} else if err == nil {
+		err = report(all, *complete)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-func report(files []string, complete bool) error {
+func read(files []string) (results, error) {
 	var all results
 	for _, file := range files {
 		events, err := os.ReadFile(file)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		pass, err := parse(strings.TrimSuffix(filepath.Base(file), ".json"), events)
 		if err != nil {
-			return fmt.Errorf("%s: %w", file, err)
+			return nil, fmt.Errorf("%s: %w", file, err)
 		}
 		all = append(all, pass...)
 	}
+	return all, nil
+}
 
+func report(all results, complete bool) error {
 	fmt.Println("\nThe slowest tests, each timed while others ran:")
 	for _, r := range all.slowest(30) {
 		fmt.Printf("%6.1f s  %-10s  %s\n", r.seconds, r.pass, r.test)

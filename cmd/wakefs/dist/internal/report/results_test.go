@@ -64,3 +64,25 @@ func TestDeclaredTests(t *testing.T) {
 		t.Errorf("%v, %v", tests, err)
 	}
 }
+
+func TestSkipsAreCountedByReason(t *testing.T) {
+	all := mustParse(t, passed("TestA", 1)+
+		skipped("TestB", "needs root")+
+		strings.Replace(skipped("TestC/x", "needs root"), "a_test.go:1", "b_test.go:22", 1)+
+		skipped("TestD", "needs FUSE (open /dev/fuse: permission denied)")+
+		skipped("TestE", "slow: runs without -short")+
+		skipped("TestF", "the race detector allocates")+
+		skipped("TestG", "no cgroup: read-only"))
+
+	want := "Skipped:\n" +
+		"  2 tests need root\n" +
+		"  2 tests: slow, so left to `make test-all`\n" +
+		"  1 test needs FUSE (open /dev/fuse: permission denied)\n" +
+		"  1 test: no cgroup: read-only\n"
+	if got := all.summarizeSkips(); got != want {
+		t.Errorf("got:\n%swant:\n%s", got, want)
+	}
+	if got := mustParse(t, passed("TestA", 1)).summarizeSkips(); got != "" {
+		t.Errorf("without skips: %q", got)
+	}
+}
