@@ -7,13 +7,17 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestFunctionSteps runs the function steps against the real node in WAKEFS_BIN.
 func TestFunctionSteps(t *testing.T) {
 	binary := os.Getenv("WAKEFS_BIN")
-	if binary == "" || os.Getuid() != 0 {
-		t.Skip("needs root and the binary that WAKEFS_BIN names, as in make test")
+	testkit.NeedRoot(t)
+	testkit.NeedFUSE(t)
+	if binary == "" {
+		t.Skip("needs the binary that WAKEFS_BIN names, as in make test")
 	}
 	sizes := quickSizes
 	sizes.backlog, sizes.hostile, sizes.foreground, sizes.million, sizes.drained = 2000, 100, 300*time.Millisecond, 2000, 200

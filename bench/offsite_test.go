@@ -8,13 +8,17 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestOffsiteStep runs the step against the real node in WAKEFS_BIN.
 func TestOffsiteStep(t *testing.T) {
 	binary := os.Getenv("WAKEFS_BIN")
-	if binary == "" || os.Getuid() != 0 {
-		t.Skip("needs root and the binary that WAKEFS_BIN names, as in make test")
+	testkit.NeedRoot(t)
+	testkit.NeedFUSE(t)
+	if binary == "" {
+		t.Skip("needs the binary that WAKEFS_BIN names, as in make test")
 	}
 	sizes := tinySizes
 	sizes.offsite = offsiteSizes{files: 100, rounds: 1}

@@ -41,8 +41,9 @@ func scriptedPeer(t *testing.T, name, text string) *peer {
 
 func startMemoryPeer(t *testing.T, name string) *peer {
 	t.Helper()
-	if _, err := exec.LookPath("inotifywait"); err != nil || os.Geteuid() != 0 {
-		t.Skip("needs root and inotify-tools")
+	testkit.NeedRoot(t)
+	if _, err := exec.LookPath("inotifywait"); err != nil {
+		t.Skip("needs inotify-tools")
 	}
 	p := scriptedPeer(t, name, memoryPeer)
 	must(t, p.start(t.Context()))

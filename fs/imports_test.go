@@ -125,7 +125,7 @@ var allowed = map[string]string{
 	"mount/web/internal/userfs":     "fs fs/acl fs/client fs/glob triggers/script",
 	"mount/web/internal/uploadlink": "fs fs/client fs/node/admin mount/web/account ./userfs",
 	"mount/web/internal/zipstream":  "",
-	"mount/posixtest":               "",
+	"mount/posixtest":               "fs/testkit",
 
 	"triggers":                   "fs fs/acl fs/client fs/disk triggers/...",
 	"triggers/internal/registry": "fs fs/acl triggers/script triggers/wake",

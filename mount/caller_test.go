@@ -6,11 +6,14 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestHiddenThreadIsNotKilled hides all threads from /proc, as hidepid does for those of other
 // users.
 func TestHiddenThreadIsNotKilled(t *testing.T) {
+	testkit.NeedRoot(t)
 	runtime.LockOSThread() // the thread ends with the test, and its mounts with it
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		t.Skip("needs a mount namespace:", err)

@@ -41,8 +41,10 @@ type machine struct {
 
 func newMachine(t *testing.T) *machine {
 	t.Helper()
-	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 || os.Getenv("WAKEFS_BIN") == "" {
-		t.Skip("needs root, /dev/fuse and the binary that WAKEFS_BIN names, as in make test")
+	testkit.NeedRoot(t)
+	testkit.NeedFUSE(t)
+	if os.Getenv("WAKEFS_BIN") == "" {
+		t.Skip("needs the binary that WAKEFS_BIN names, as in make test")
 	}
 	m := &machine{t: t, dir: t.TempDir(), addr: testkit.Addr(t)}
 	// Detaching this takes along all mounts that a test leaves.

@@ -68,13 +68,11 @@ func (f *anyFS) SetXAttr(_ <-chan struct{}, _ *gofuse.SetXAttrIn, attr string, d
 // mounted serves an anyFS until the test ends, and fails the test if Serve does not return then.
 func mounted(t *testing.T, byHelper bool, lookup func(name string)) *Conn {
 	t.Helper()
-	if unix.Access("/dev/fuse", unix.R_OK|unix.W_OK) != nil {
-		t.Skip("there is no /dev/fuse here")
-	}
+	testkit.NeedFUSE(t)
 	o := &gofuse.MountOptions{
 		FsName: "test", Name: "test", MaxWrite: 128 << 10, DirectMountStrict: !byHelper && os.Geteuid() == 0,
 	}
-	if !o.DirectMountStrict && helper().Err != nil {
+	if byHelper && helper().Err != nil {
 		t.Skip("there is no fusermount here: install fuse3")
 	}
 	c, err := Open(&anyFS{RawFileSystem: gofuse.NewDefaultRawFileSystem(), lookup: lookup}, t.TempDir(), o, slog.Default())
@@ -206,9 +204,7 @@ func TestBothWaysToMount(t *testing.T) {
 
 // TestAborted checks that a blocked handler learns that the connection has ended.
 func TestAborted(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can end a connection that is in use")
-	}
+	testkit.NeedRoot(t) // only root can end a connection that is in use
 	conn, ended := make(chan *Conn), make(chan error)
 	c := mounted(t, false, func(string) { <-(<-conn).Gone() })
 	busy, err := unix.Open(c.dir, unix.O_PATH|unix.O_CLOEXEC, 0)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"runtime"
 	"sync"
@@ -32,9 +31,8 @@ type dyingServers struct {
 }
 
 func newDyingServers(t *testing.T) *dyingServers {
-	if os.Geteuid() != 0 || unix.Access("/dev/fuse", unix.R_OK|unix.W_OK) != nil {
-		t.Skip("needs root and /dev/fuse")
-	}
+	testkit.NeedRoot(t)
+	testkit.NeedFUSE(t)
 	s := &dyingServers{t: t, dir: t.TempDir(), socket: filepath.Join(t.TempDir(), "s")}
 	k, err := keeper.Listen(s.socket, keeper.Options{Timeout: time.Hour, Log: slog.New(slog.DiscardHandler)})
 	s.must(err)

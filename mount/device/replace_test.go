@@ -12,14 +12,15 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestReplaceNeverBaresDirectory replaces dead mounts while a program creates a file. The file must
 // not reach the directory, and the kernel must list the same mount as after mount(2).
 func TestReplaceNeverBaresDirectory(t *testing.T) {
-	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
-		t.Skip("needs root and /dev/fuse")
-	}
+	testkit.NeedRoot(t)
+	testkit.NeedFUSE(t)
 	ways := map[string]func(string, *gofuse.MountOptions, uintptr, *slog.Logger) (int, func(), error){
 		"the best way": replace, "before Linux 6.5": attachSealed,
 	}

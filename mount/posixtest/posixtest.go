@@ -28,6 +28,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // Options selects what a run demands.
@@ -106,9 +108,7 @@ var groups = []struct {
 // Run checks the filesystem that holds dir, an existing directory, which it fills with one
 // directory per case and leaves empty. It needs root and skips without it.
 func Run(t *testing.T, dir string, opts Options) {
-	if os.Geteuid() != 0 {
-		t.Skip("the suite needs root: it changes owners and makes devices")
-	}
+	testkit.NeedRoot(t) // it changes owners and makes devices
 	for _, g := range groups {
 		if slices.Contains(opts.Without, g.name) {
 			continue

@@ -304,9 +304,7 @@ func TestIdleTimeout(t *testing.T) {
 // TestUnprivileged reruns the sandbox tests as an ordinary user.
 func TestUnprivileged(t *testing.T) {
 	testkit.Slow(t)
-	if os.Geteuid() != 0 {
-		t.Skip("needs root; as an ordinary user the other tests cover this")
-	}
+	testkit.NeedRoot(t)
 	self, err := os.ReadFile("/proc/self/exe")
 	if err != nil {
 		t.Fatal(err)

@@ -27,9 +27,7 @@ func TestScopes(t *testing.T) {
 
 // TestDescriptors checks that a worker does not inherit descriptors that lack close-on-exec.
 func TestDescriptors(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to see what a worker has open")
-	}
+	testkit.NeedRoot(t) // to see what a worker has open
 	name := filepath.Join(t.TempDir(), "open in the node")
 	fd, err := unix.Open(name, unix.O_RDWR|unix.O_CREAT, 0o600) // without O_CLOEXEC
 	if err != nil {

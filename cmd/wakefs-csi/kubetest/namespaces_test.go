@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 const (
@@ -27,9 +29,7 @@ const (
 // rerunInNamespaces runs the test as the first process of new namespaces. When that process exits,
 // the kernel ends all others in them, and removes their mounts.
 func rerunInNamespaces(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("needs root")
-	}
+	testkit.NeedRoot(t)
 	must(t, os.RemoveAll(logs))
 	must(t, os.MkdirAll(logs, 0o755))
 	// With the full range of IDs, kubelet and runc would not notice the user namespace.

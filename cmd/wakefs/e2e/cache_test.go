@@ -202,9 +202,7 @@ func TestCacheWithKeeper(t *testing.T) {
 
 // TestCacheFromFstab gives the cache as options of mount(8), on a disk that is too small for it.
 func TestCacheFromFstab(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root mounts from /etc/fstab")
-	}
+	testkit.NeedRoot(t) // only root mounts from /etc/fstab
 	n := startNode(t)
 	content := n.writeNoise("f", 1, cachedSize)
 	small, dir := t.TempDir(), newNode(t).mnt

@@ -29,6 +29,7 @@ type box struct {
 
 // newBox creates a box whose root directory is an overlay on this machine's.
 func newBox(t *testing.T, wakefs string) *box {
+	testkit.NeedRoot(t)
 	b := &box{t: t, dir: t.TempDir()}
 	b.holder = exec.Command("unshare", "--net", "--mount", "--propagation", "private", "sh", "-e", "-c", `
 		cd "$0"
@@ -126,9 +127,7 @@ func (b *box) up(line string) {
 // the bridge's namespace, where their ports are p0, p1 and so on.
 func bridgedBoxes(t *testing.T, machines int) (boxes []*box, link func(format string, args ...any)) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("only root can make networks")
-	}
+	testkit.NeedRoot(t) // only root can make networks
 	wakefs := os.Getenv("WAKEFS_BIN")
 	if wakefs == "" {
 		wakefs = os.Args[0]

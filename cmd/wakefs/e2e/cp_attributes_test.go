@@ -79,9 +79,7 @@ func sameAttributes(t *testing.T, a, b string) {
 // TestCopyAttributes checks that a copy has exactly its source's ACLs and extended attributes, in
 // both directions. Without the ACL, the file's group would gain the rights of a named user.
 func TestCopyAttributes(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root sets all attributes")
-	}
+	testkit.NeedRoot(t) // only root sets all attributes
 	n := startNode(t)
 	src := n.path("../src")
 	capable := binary.LittleEndian.AppendUint32(nil, 0x02000001) // cap_net_bind_service=ep
@@ -199,9 +197,7 @@ func TestCopyHardLinks(t *testing.T) {
 // TestCopyChangedAttributes checks that a repeated copy updates modes, owners and attributes. A
 // file that was made private must not stay readable in its copy.
 func TestCopyChangedAttributes(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root changes owners")
-	}
+	testkit.NeedRoot(t) // only root changes owners
 	n := startNode(t)
 	src, out := n.path("../src"), n.path("../out")
 	at := func(name string) string { return filepath.Join(src, name) }
@@ -249,9 +245,7 @@ func TestCopyChangedAttributes(t *testing.T) {
 // TestCopyIntoSetGID checks that what root copies into a setgid folder keeps its own group, and
 // that folders do not become setgid.
 func TestCopyIntoSetGID(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root keeps owners")
-	}
+	testkit.NeedRoot(t) // only root keeps owners
 	n := startNode(t)
 	src := n.path("../src")
 	if err := errors.Join(os.MkdirAll(filepath.Join(src, "dir/in it"), 0o755), os.Mkdir(filepath.Join(src, "team"), 0o755),
@@ -284,9 +278,7 @@ func TestCopyIntoSetGID(t *testing.T) {
 // TestCopyAttributesOfUser checks that an ordinary user's copy keeps attributes even on read-only
 // files, and takes the group of a setgid folder.
 func TestCopyAttributesOfUser(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can be another user")
-	}
+	testkit.NeedRoot(t) // only root can be another user
 	const user, team = 20001, 20077
 	at := testkit.Addr(t)
 	n := startNode(t, "--listen", at)

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/cli"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestCopyTree copies a varied tree in and out unchanged. Each file must wake functions once, and a
@@ -254,9 +255,7 @@ func TestCopyInterrupted(t *testing.T) {
 // TestCopyToFullDisk checks that a file that does not fit is reported once, however many stripes it
 // has.
 func TestCopyToFullDisk(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to mount a small disk")
-	}
+	testkit.NeedRoot(t) // to mount a small disk
 	n, _ := diskNode(t)
 	small := n.path("../small")
 	if err := errors.Join(os.Mkdir(small, 0o755), unix.Mount("tmpfs", small, "tmpfs", 0, "size=160m")); err != nil {

@@ -290,9 +290,7 @@ func flip(t *testing.T, path string, pattern []byte) int {
 // TestDiskFull checks that a full disk gives ENOSPC no later than the close, that reads still work,
 // and that freed space can be written again.
 func TestDiskFull(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to mount a small disk")
-	}
+	testkit.NeedRoot(t) // to mount a small disk
 	n := newNode(t)
 	for i := range 3 {
 		d := filepath.Join(n.dir, fmt.Sprint("small", i))

@@ -11,14 +11,14 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestMetadataDiskFull fills the data directory's disk, with other files and with metadata. Reads
 // and deletes must work, and deletes must free space.
 func TestMetadataDiskFull(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to mount a small disk")
-	}
+	testkit.NeedRoot(t) // to mount a small disk
 	n, _ := diskNode(t)
 	small := n.dir + "/small"
 	if err := errors.Join(os.Mkdir(small, 0o755), unix.Mount("tmpfs", small, "tmpfs", 0, "size=128m")); err != nil {

@@ -10,14 +10,13 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // diskNode is a node with three disks outside of its data directory.
 func diskNode(t *testing.T) (n *testNode, disks []string) {
 	t.Helper()
-	if _, err := os.Stat("/dev/fuse"); err != nil {
-		t.Skip("there is no /dev/fuse here")
-	}
+	testkit.NeedFUSE(t)
 	n = newNode(t)
 	for _, d := range []string{"d0", "d1", "d2"} {
 		disks = append(disks, filepath.Join(n.dir, d))

@@ -11,11 +11,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 func needLoopDevices(t *testing.T) {
-	if _, err := os.Stat("/dev/loop-control"); err != nil || os.Geteuid() != 0 {
-		t.Skip("needs root and loop devices")
+	testkit.NeedRoot(t)
+	if _, err := os.Stat("/dev/loop-control"); err != nil {
+		t.Skip("needs loop devices")
 	}
 }
 

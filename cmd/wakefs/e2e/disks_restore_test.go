@@ -82,9 +82,7 @@ func TestRestoreOntoUnknownDisks(t *testing.T) {
 
 // TestDiskOnOwnMount offers the node a folder of its own mount under another path.
 func TestDiskOnOwnMount(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("a bind mount needs root")
-	}
+	testkit.NeedRoot(t) // for a bind mount
 	n := startNode(t)
 	bound := n.dir + "/bound"
 	for _, dir := range []string{n.path("folder"), bound} {

@@ -13,6 +13,8 @@ import (
 
 	gofuse "github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // slowDisk is a directory whose synced writes take as long as delay says.
@@ -67,9 +69,7 @@ func mountSlowDisk(t *testing.T, dir string) (string, *atomic.Int64) {
 // slowDiskNode starts a node with three disks, and returns the delay of the third.
 func slowDiskNode(t *testing.T) (*testNode, *atomic.Int64) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to mount a slow disk")
-	}
+	testkit.NeedRoot(t) // to mount a slow disk
 	n := newNode(t)
 	slow, delay := mountSlowDisk(t, t.TempDir())
 	for _, name := range []string{"disk0", "disk1"} {

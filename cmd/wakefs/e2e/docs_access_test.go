@@ -55,9 +55,7 @@ func (r *accessReader) mount(flags string) string {
 }
 
 func TestAccessGuide(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("giving a folder to another user needs root")
-	}
+	testkit.NeedRoot(t) // to give a folder to another user
 	box := startNode(t, "--listen", testkit.Addr(t))
 	box.write("video.bin", strings.Repeat("a frame\n", 1<<17))
 
@@ -76,9 +74,7 @@ func TestAccessGuide(t *testing.T) {
 }
 
 func TestS3Guide(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("giving a folder to another user needs root")
-	}
+	testkit.NeedRoot(t) // to give a folder to another user
 	for _, program := range []string{"curl", "getfattr"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skipf("needs %s: make programs", program)

@@ -13,14 +13,14 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestClusterTutorial pastes the tutorial's commands for a cluster, which are its blocks of sh,
 // into one shell. They use fixed ports, so the shell runs in a network namespace.
 func TestClusterTutorial(t *testing.T) {
-	if _, err := os.Stat("/dev/fuse"); err != nil {
-		t.Skip("needs /dev/fuse")
-	}
+	testkit.NeedFUSE(t)
 	var script strings.Builder
 	for _, b := range blocksOf(t, tutorialDoc) {
 		if b.lang == "sh" {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/examples"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -170,9 +171,7 @@ func TestFunctionsDocConsole(t *testing.T) {
 // TestInstallingGuide pastes the commands of INSTALLING-FUNCTIONS.md. Its repository is a local
 // one, with two versions of sign.go from FUNCTIONS.md.
 func TestInstallingGuide(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("giving a function to another user needs root")
-	}
+	testkit.NeedRoot(t) // to give a function to another user
 	n := startNode(t)
 	saveFiles(t, n.dir, map[string]string{"work/sign.go": docFiles(t)["sign.go"]})
 	n.script(`export GIT_CONFIG_GLOBAL=/dev/null EMAIL=ada@example.com GIT_AUTHOR_NAME=ada GIT_COMMITTER_NAME=ada

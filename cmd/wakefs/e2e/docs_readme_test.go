@@ -32,9 +32,7 @@ type readmeUser struct {
 
 func newReadmeUser(t *testing.T) *readmeUser {
 	t.Helper()
-	if _, err := os.Stat("/dev/fuse"); err != nil {
-		t.Skip("needs /dev/fuse")
-	}
+	testkit.NeedFUSE(t)
 	u := &readmeUser{t: t, dir: t.TempDir(), stop: func() {}}
 	// GO=true makes the build do nothing, and port 0 keeps the node off the machine's own ports.
 	u.env = []string{beWakefs + "=1", "PATH=" + os.Getenv("PATH"), "HOME=" + u.dir, "TERM=dumb",

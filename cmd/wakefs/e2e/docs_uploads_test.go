@@ -68,9 +68,7 @@ type ftpWorld struct {
 
 // TestProFTPDRecipe pastes the guide's recipe, and checks its table of interruptions.
 func TestProFTPDRecipe(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, as ProFTPD does")
-	}
+	testkit.NeedRoot(t) // as ProFTPD does
 	s, _ := newServer(t, "/usr/sbin/proftpd", "/usr/lib/proftpd/mod_sftp.so", "/usr/bin/sftp", "/usr/bin/curl")
 	w := &ftpWorld{testNode: startNode(t), ns: newNetns(t)}
 	succeed(t, os.Chmod(w.dir, 0o755))

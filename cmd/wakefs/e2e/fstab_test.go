@@ -15,9 +15,7 @@ import (
 
 // TestMountHelper runs the mount.wakefs link as mount(8) does for a line of /etc/fstab.
 func TestMountHelper(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root mounts from /etc/fstab")
-	}
+	testkit.NeedRoot(t) // only root mounts from /etc/fstab
 	n := startNode(t)
 	n.write("f", "x")
 	dir := filepath.Join(n.dir, "a mount")

@@ -93,9 +93,7 @@ func TestAllowWithoutRestart(t *testing.T) {
 
 // A path that one user was granted may lie in her private folder.
 func TestAllowedPathIsNotForOtherUsers(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to save the scripts of other users")
-	}
+	testkit.NeedRoot(t) // to save the scripts of other users
 	n := startNode(t, allowRun(t, "cat")...)
 	private := t.TempDir() + "/.env"
 	succeed(t, os.WriteFile(private, []byte("password"), 0o644))

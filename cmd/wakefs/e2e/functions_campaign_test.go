@@ -54,9 +54,7 @@ func runCampaign(t *testing.T, files int) {
 		n: newNodeEitherWay(t), files: files, rng: testkit.Rand(t), kinds: []string{"tally", "journal", "fan", "sum", "oncall"},
 		sure: make(map[string]map[string]bool), doubt: make(map[string]map[string]bool),
 	}
-	if _, err := os.Stat("/dev/fuse"); err != nil {
-		t.Skip("there is no /dev/fuse here")
-	}
+	testkit.NeedFUSE(t)
 	c.n.start()
 	for _, kind := range c.kinds {
 		c.sure[kind], c.doubt[kind] = make(map[string]bool), make(map[string]bool)

@@ -1,9 +1,10 @@
 package e2e
 
 import (
-	"os"
 	"strings"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // typed runs a shell line beside the mount, and checks parts of what it prints.
@@ -19,9 +20,7 @@ func (n *testNode) typed(line string, want ...string) string {
 }
 
 func TestStateOfOrdinaryUsers(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	testkit.NeedRoot(t)
 	n := startNode(t, allowRun(t, "bash")...)
 	saveFiles(t, n.dir, map[string]string{"keep.sh": `echo "$1" >>seen.log`})
 	n.typed(`wakefs function new keep --in /in -- bash keep.sh {file} &&
@@ -58,9 +57,7 @@ func TestStateOfOrdinaryUsers(t *testing.T) {
 
 // The node makes a function's own folder in /state, and nothing else.
 func TestStateGivesNoOtherRights(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	testkit.NeedRoot(t)
 	n := startNode(t)
 	saveFiles(t, n.dir, map[string]string{"f.go": `//wake:on arrive /in/*
 //wake:allow read /in
@@ -197,9 +194,7 @@ func TestAdviceForCommandNamesFlags(t *testing.T) {
 
 // Copies of private files stay private, and the names of the others stay with their author.
 func TestCommandLeavesItsAuthor(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	testkit.NeedRoot(t)
 	n := startNode(t, allowRun(t, "bash")...)
 	n.inTerminal("f", `touch ~/diary; echo password >~/.netrc; echo 'cat ~/.netrc $1' >run.sh; mkdir $top/published
 		wakefs function new f -- bash run.sh {file}; grep diary f/f.terminal-names
@@ -214,9 +209,7 @@ func TestCommandLeavesItsAuthor(t *testing.T) {
 
 // The same holds for a folder of functions, also if only its label has the other owner.
 func TestAppliedCommandLeavesItsAuthor(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	testkit.NeedRoot(t)
 	n := startNode(t, allowRun(t, "bash")...)
 	n.inTerminal("f", `touch ~/diary; echo 'cat $1' >run.sh; mkdir mine theirs
 		for name in own first second; do wakefs function new $name -- bash run.sh {file}; done

@@ -50,9 +50,7 @@ func (n *testNode) deliverTo(function, line string) {
 
 // startHotNode starts a node whose mount other users can reach. Its calls run on a second node.
 func startHotNode(t *testing.T) *testNode {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, to read as other users")
-	}
+	testkit.NeedRoot(t) // to read as other users
 
 	at := testkit.Addr(t)
 	n := startNode(t, "--disks", "1", "--listen", at)

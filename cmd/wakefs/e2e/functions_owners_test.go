@@ -12,14 +12,13 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestWhoseRightsAFunctionHas follows a user's text into /triggers by each way that once made it
 // root's.
 func TestWhoseRightsAFunctionHas(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	testkit.NeedRoot(t)
 	const ada, team = 1001, 60
 	n := startNode(t, "--owner-budget", "write=1KiB")
 	must := func(err error) {

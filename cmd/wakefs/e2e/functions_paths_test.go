@@ -1,9 +1,10 @@
 package e2e
 
 import (
-	"os"
 	"strings"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // The script files its result by taking its own spelling of the folder off its argument.
@@ -48,9 +49,7 @@ func TestDiscardedInputWarnsUntilDismissed(t *testing.T) {
 
 // The kernel says what a script's chmod, chgrp and chown have given to whom.
 func TestScriptSetsTheAccessOfItsResult(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, to act as other users")
-	}
+	testkit.NeedRoot(t) // to act as other users
 	n := startNode(t, allowRun(t, "bash")...)
 	n.inTerminal("f", `echo 'r=$2/${1##*/}; cat $1 >$r; chown daemon:4321 $r; chmod 775 $r' >run.sh
 		wakefs function new f --in /in --out /out -- bash run.sh {file} {out}

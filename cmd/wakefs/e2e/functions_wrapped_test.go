@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // invoiceScript has the habits of a script that was written for a terminal.
@@ -133,9 +135,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 // The kernel says who can read what programs have made of a private file, and then of a public one.
 func TestProgramsKeepPrivateFilesPrivate(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, to act as other users")
-	}
+	testkit.NeedRoot(t) // to act as other users
 	n := startNode(t, allowRun(t, "sh")...)
 	n.deploy("pages", pages)
 	n.script(`chmod 755 . && cd %s && mkdir -p in/ada in/all && chown 2001 in/ada && chmod 700 in/ada

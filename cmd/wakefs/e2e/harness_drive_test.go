@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // driveSection is the section of ACCESS.md that has the recipe for Samba.
@@ -35,9 +37,7 @@ smbpasswd() { printf '%s\n' "$PASSWD" "$PASSWD" | command smbpasswd -s -c "$SMB_
 
 // startDrive pastes the manual's recipe, and deploys publishScript for a folder that ada may write.
 func startDrive(t *testing.T, n *testNode) *drive {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, as Samba and OpenSSH do")
-	}
+	testkit.NeedRoot(t) // as Samba and OpenSSH do
 	base, found := newServer(t, "/usr/lib/*/libnss_wrapper.so", "/usr/sbin/smbd", "/usr/bin/smbclient",
 		"/usr/lib/*/samba/vfs/fruit.so", "/usr/lib/python3/dist-packages/samba")
 	d := &drive{n: n, dir: base.dir, net: newNetns(t), env: []string{

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // A fileServer is Samba or OpenSSH on loopback. As with inetd, each connection gets a process of
@@ -47,9 +49,7 @@ type serverFault struct {
 }
 
 func newFileServer(t *testing.T, programs ...string) *fileServer {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, as Samba and OpenSSH do")
-	}
+	testkit.NeedRoot(t) // as Samba and OpenSSH do
 	base, _ := newServer(t, append(programs, "/usr/bin/rclone")...)
 	s := &fileServer{t: t, dir: base.dir, root: base.dir + "/files", running: map[*exec.Cmd]bool{}}
 	succeed(t, os.Chmod(s.dir, 0o755))

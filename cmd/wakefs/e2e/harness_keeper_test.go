@@ -41,6 +41,7 @@ func (n *testNode) keep(keeperFlags ...string) *keptNode {
 // keepCrashing is like keep, with the input for restartLoop.
 func (n *testNode) keepCrashing(points string, keeperFlags ...string) *keptNode {
 	n.t.Helper()
+	testkit.NeedFUSE(n.t)
 	self, err := os.Executable()
 	if err != nil {
 		n.t.Fatal(err)

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // netns is a network namespace with only a loopback interface, for nodes that need fixed ports.
@@ -19,6 +21,7 @@ type netns struct {
 // newNetns makes a namespace that lasts until the test ends. It needs root.
 func newNetns(t *testing.T) *netns {
 	t.Helper()
+	testkit.NeedRoot(t)
 	ns := &netns{calls: make(chan func())}
 	go func() {
 		runtime.LockOSThread() // never unlocked, so the thread runs nothing else

@@ -119,9 +119,6 @@ type testNode struct {
 // startNode runs `wakefs up` in a fresh directory and waits for "ready".
 func startNode(t *testing.T, flags ...string) *testNode {
 	t.Helper()
-	if _, err := os.Stat("/dev/fuse"); err != nil {
-		t.Skip("there is no /dev/fuse here")
-	}
 	n := newNode(t, flags...)
 	n.start()
 	return n
@@ -183,6 +180,7 @@ func startAll(nodes ...*testNode) {
 // launch starts the process and does not wait for it.
 func (n *testNode) launch() {
 	n.t.Helper()
+	testkit.NeedFUSE(n.t)
 	args := []string{"up", "--data", n.data, "--mount", n.mnt}
 	if n.at != "" {
 		args = []string{"mount", n.at, n.mnt}

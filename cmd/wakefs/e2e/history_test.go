@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // history returns what `wakefs history` knows.
@@ -61,9 +62,7 @@ func randomText(seed byte, size int) string {
 }
 
 func needRoot(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	testkit.NeedRoot(t)
 }
 
 // TestSnapshots takes a snapshot, destroys the tree, and brings it back, on two mounts and across a

@@ -32,9 +32,7 @@ import (
 // WAKEFS_MODEL_TURNS is the number of turns of each program. The seed fixes what each program does,
 // not how they interleave.
 func TestMountsCoherent(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("acts as several users, which takes root")
-	}
+	testkit.NeedRoot(t) // acts as several users
 	turns := 60
 	if s := os.Getenv("WAKEFS_MODEL_TURNS"); s != "" {
 		var err error

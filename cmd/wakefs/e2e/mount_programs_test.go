@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // holdPath returns an O_PATH descriptor, which references a dentry as a working directory does.
@@ -28,9 +29,7 @@ func holdPath(t *testing.T, path string) *os.File {
 // TestSecondMountDetachesNothing checks that programs keep the paths of their directories and open
 // files, and the mounts below the first mount, when a second one appears.
 func TestSecondMountDetachesNothing(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to mount a tmpfs")
-	}
+	testkit.NeedRoot(t) // to mount a tmpfs
 	n := startNode(t)
 	n.write("project/src/main.c", "x")
 	n.write("app/cache/hidden", "x")
@@ -134,9 +133,7 @@ func TestLockEndsWithClose(t *testing.T) {
 // TestFullDiskErrorIsNotRepeated checks that neither a later fsync nor the node's stop repeats the
 // error of a close, although a reader keeps the file open.
 func TestFullDiskErrorIsNotRepeated(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to mount a small disk")
-	}
+	testkit.NeedRoot(t) // to mount a small disk
 	disk := t.TempDir()
 	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=16m"); err != nil {
 		t.Fatal(err)

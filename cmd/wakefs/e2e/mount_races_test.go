@@ -12,14 +12,14 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestMountsSeeEachChangeAtOnce: right after a change on one mount, the other's kernel uses the new
 // size, mode and content, although a third program keeps invalidations in flight.
 func TestMountsSeeEachChangeAtOnce(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("acts as another user, which takes root")
-	}
+	testkit.NeedRoot(t) // acts as another user
 	n := startNode(t)
 	m := n.mount()
 	openToAll(t, m.mnt)
@@ -88,9 +88,7 @@ func TestMountsSeeEachChangeAtOnce(t *testing.T) {
 // TestCreateThatLosesRace: an open(O_CREAT) gets no file that the user may not open, and never
 // ENOENT, while another mount creates and removes that name.
 func TestCreateThatLosesRace(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("acts as another user, which takes root")
-	}
+	testkit.NeedRoot(t) // acts as another user
 	n := startNode(t)
 	m := n.mount()
 	openToAll(t, m.mnt)
@@ -146,9 +144,7 @@ func TestCreateThatLosesRace(t *testing.T) {
 
 // TestFormerOwnerCannotChmod: a chown on one mount ends the former owner's rights on the others.
 func TestFormerOwnerCannotChmod(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("acts as another user, which takes root")
-	}
+	testkit.NeedRoot(t) // acts as another user
 	n := startNode(t)
 	m := n.mount()
 	n.write("f", "")

@@ -9,14 +9,14 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestRootDirectory checks that with --suid and --dev the mount works as a chroot and as an
 // overlay's upper layer.
 func TestRootDirectory(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root may mount so")
-	}
+	testkit.NeedRoot(t) // only root may mount so
 	n := startNode(t, "--suid", "--dev")
 	if opts := mountOptions(t, n.mnt); strings.Contains(opts, "nosuid") || strings.Contains(opts, "nodev") ||
 		!strings.Contains(opts, "noatime") {

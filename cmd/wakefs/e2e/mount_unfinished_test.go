@@ -186,9 +186,7 @@ func TestRefusedWritesAreMarked(t *testing.T) {
 }
 
 func TestFullDiskMarksFile(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to mount a small disk")
-	}
+	testkit.NeedRoot(t) // to mount a small disk
 	small := t.TempDir()
 	succeed(t, unix.Mount("tmpfs", small, "tmpfs", 0, "size=128m"))
 	t.Cleanup(func() { succeed(t, unix.Unmount(small, unix.MNT_DETACH)) })

@@ -8,14 +8,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestOrdinaryUser checks that a user who may not mount or use a data directory gets the reason and
 // a remedy.
 func TestOrdinaryUser(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to be another user")
-	}
+	testkit.NeedRoot(t) // to be another user
 	const user = 20001
 	dir, err := os.MkdirTemp("", "wakefs-test-")
 	if err != nil {

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestRefusals checks that bad input is refused with a clear message and the documented exit code,
@@ -77,9 +79,7 @@ func TestRefusals(t *testing.T) {
 
 // TestContainerLacks checks that a node names what its container lacks.
 func TestContainerLacks(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to take things away")
-	}
+	testkit.NeedRoot(t) // to take things away
 	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

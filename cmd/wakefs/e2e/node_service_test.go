@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // newTerminal opens a pseudo-terminal and returns its master and slave sides.
@@ -50,9 +52,7 @@ func TestServiceHangup(t *testing.T) {
 // TestMountPointIsSealed checks that even root cannot write to a service's mount point while
 // nothing is mounted. Such files would be hidden, and would keep the node from starting.
 func TestMountPointIsSealed(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root makes folders immutable")
-	}
+	testkit.NeedRoot(t) // only root makes folders immutable
 	t.Setenv("NOTIFY_SOCKET", filepath.Join(t.TempDir(), "nobody listens"))
 	n := startNode(t, "--disks", "1")
 	for range 2 {

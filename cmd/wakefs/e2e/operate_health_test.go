@@ -9,14 +9,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestMetadataDiskDies checks that a node whose data directory's disk has failed asks for a
 // restart, and stops on a signal.
 func TestMetadataDiskDies(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root for a disk that fails")
-	}
+	testkit.NeedRoot(t) // for a disk that fails
 	dir := t.TempDir()
 	sh := func(script string) string {
 		t.Helper()

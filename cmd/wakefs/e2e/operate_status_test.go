@@ -67,9 +67,7 @@ func paste(t *testing.T, line string) error {
 // TestStatusOnABadDay fills the leader's metadata disk and then loses a node. The cluster must go
 // on, and the status must say what is wrong, with advice that works.
 func TestStatusOnABadDay(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to mount small disks")
-	}
+	testkit.NeedRoot(t) // to mount small disks
 	var nodes []*testNode
 	for i := range 3 {
 		n := newNode(t)

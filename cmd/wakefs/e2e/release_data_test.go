@@ -70,9 +70,7 @@ func formatOf(archive string) int { return releasedFormats[filepath.Base(filepat
 // node that was stopped, one that was killed, and three nodes that were killed at once. All of it
 // must still be there after a restart and `wakefs upgrade`.
 func TestReleased(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: the files in them belong to several users")
-	}
+	testkit.NeedRoot(t) // the files in them belong to several users
 	saved, err := filepath.Glob("testdata/released/*/*.tar.zst")
 	if err != nil || len(saved) < 2 {
 		t.Fatal(saved, err)

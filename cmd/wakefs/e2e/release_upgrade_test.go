@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta"
 )
 
@@ -40,9 +41,7 @@ func upgradeUnderLoad(t *testing.T, release, old string) {
 	releasedCluster := "testdata/released/" + release + "/cluster"
 	lacksHistory := old != "" && release == beforeHistory
 	hasOldFormat := releasedFormats[release] < meta.NewestFormat
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: the released files belong to several users")
-	}
+	testkit.NeedRoot(t) // the released files belong to several users
 	nodes := releasedNodes(t, releasedCluster+".tar.zst")
 	var want released
 	exact(t, unzstd(t, releasedCluster+".json.zst"), &want)

@@ -32,9 +32,7 @@ import (
 //  4. a function of root copies between random paths, and the user reads nothing new, and no file
 //     changes that is not the user's.
 func TestRightsAsOnLocalDisk(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can act as other users")
-	}
+	testkit.NeedRoot(t) // only root can act as other users
 	m := &rightsModel{t: t, rng: testkit.Rand(t), n: startNode(t), succeeded: map[string]int{}}
 	m.local = filepath.Join(m.n.dir, "local")
 	m.must(errors.Join(os.Chmod(m.n.dir, 0o755), os.Mkdir(m.n.path("replies"), 0o755)))

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/examples"
 )
 
@@ -250,9 +251,7 @@ func TestCopiesOfSamplesPassTheirTests(t *testing.T) {
 
 // Before an upgrade, a node starts without the sample, and says how to get it.
 func TestSampleBeforeAnUpgrade(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: the released files belong to several users")
-	}
+	testkit.NeedRoot(t) // the released files belong to several users
 	n := releasedNodes(t, "testdata/released/c5384dd/clean.tar.zst")[0]
 	n.flags = append(n.flags, "--sample", "dedup")
 	n.start()

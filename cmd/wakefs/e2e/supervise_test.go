@@ -97,9 +97,7 @@ func (n *testNode) expectRestricted() {
 
 // TestContainerEntryPoint keeps a file open through a crash, an upgrade and the stop of a node.
 func TestContainerEntryPoint(t *testing.T) {
-	if _, err := os.Stat("/dev/fuse"); err != nil {
-		t.Skip("there is no /dev/fuse here")
-	}
+	testkit.NeedFUSE(t)
 	n := newNode(t, "--disks", "1")
 	if n.bin == "" {
 		t.Skip("WAKEFS_BIN is not set: there is no built wakefs")
@@ -178,9 +176,7 @@ func TestContainerEntryPoint(t *testing.T) {
 
 // TestMountHelperKeeps checks how a mount from /etc/fstab goes on, and how it ends.
 func TestMountHelperKeeps(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root mounts from /etc/fstab")
-	}
+	testkit.NeedRoot(t) // only root mounts from /etc/fstab
 	n := startNode(t, "--disks", "1")
 	n.write("f", "x")
 	helper := func(m *testNode, options string) {

@@ -24,9 +24,7 @@ const labUID = 20010
 // labMachine creates /inbox/lab, and returns a mount with a token for it that is not started yet.
 func (n *testNode) labMachine(flags ...string) *testNode {
 	n.t.Helper()
-	if os.Geteuid() != 0 {
-		n.t.Skip("giving a folder to another user needs root")
-	}
+	testkit.NeedRoot(n.t) // to give a folder to another user
 	n.must(os.MkdirAll(n.path("inbox/lab"), 0o755))
 	n.must(os.Chown(n.path("inbox/lab"), labUID, labUID))
 	token, _ := n.addToken(append([]string{"--folder", "/inbox/lab"}, flags...)...)

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // hangUp closes each connection, so that the commands of other tests do not wait for l.
@@ -50,9 +52,7 @@ func TestUmountWaits(t *testing.T) {
 // TestUmountWithCopyInNamespace unmounts a node of whose mount a container has a copy. A bind mount
 // comes first, whose end must not stop the node.
 func TestUmountWithCopyInNamespace(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("a mount namespace needs root")
-	}
+	testkit.NeedRoot(t) // for a mount namespace
 	n := startNode(t, "--disks", "1")
 	n.write("f", "content")
 	bound := t.TempDir()

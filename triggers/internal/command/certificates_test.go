@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -26,9 +27,10 @@ func TestCertificatesOfRedHat(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	testkit.NeedRoot(t)
 	runtime.LockOSThread() // for good, so that the namespace ends with the test
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
-		t.Skip("needs root, for a mount namespace:", err)
+		t.Skip("needs a mount namespace:", err)
 	}
 	if err := unix.Mount("", "/", "", unix.MS_PRIVATE|unix.MS_REC, ""); err != nil {
 		t.Fatal(err)

@@ -279,9 +279,8 @@ func TestAsOrdinaryUser(t *testing.T) {
 		}
 		return
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("all tests run as an ordinary user")
-	}
+	testkit.NeedRoot(t) // to become another user
+	testkit.NeedFUSE(t)
 	self, err := os.ReadFile("/proc/self/exe")
 	if err != nil {
 		t.Fatal(err)

@@ -7,13 +7,13 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestSameDiskWarning checks the warning for disks that share a file system, as unmounted ones do.
 func TestSameDiskWarning(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root mounts disks")
-	}
+	testkit.NeedRoot(t) // only root mounts disks
 	dir := t.TempDir()
 	var disks []string
 	for _, name := range []string{"a", "b", "c"} {
