@@ -15,15 +15,37 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestLikeLinux makes the same calls, as the same users, on a view with Check and on the filesystem
-// of the test's temporary directory (usually ext4). Errors and attributes must match. It needs root
-// to switch users.
+// of the test's temporary directory (usually ext4). Errors and attributes must match.
 func TestLikeLinux(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, to act as other users")
+	testkit.NeedRoot(t) // to act as other users
+
+	// The callers are root and three other users, one of whom has a supplementary group.
+	callers := []fs.Cred{{}, {UID: 1, GID: 11}, {UID: 2, GID: 12, Groups: []uint32{11}}, {UID: 3, GID: 13}}
+	owners := []fs.Cred{{UID: 0, GID: 10}, {UID: 1, GID: 11}, {UID: 2, GID: 12}}
+	compareWithLinux(t, callers, owners)
+}
+
+// TestLikeLinuxAsOneUser is the part of TestLikeLinux that needs no root: the user who runs the test
+// owns the directories, and makes all calls.
+func TestLikeLinuxAsOneUser(t *testing.T) {
+	groups, err := os.Getgroups()
+	if err != nil {
+		t.Fatal(err)
 	}
+	self := fs.Cred{UID: uint32(os.Geteuid()), GID: uint32(os.Getegid())}
+	for _, group := range groups {
+		self.Groups = append(self.Groups, uint32(group))
+	}
+
+	compareWithLinux(t, []fs.Cred{self}, []fs.Cred{self})
+}
+
+// compareWithLinux makes random calls as the callers, in two directories that belong to owners.
+func compareWithLinux(t *testing.T, callers, owners []fs.Cred) {
 	if k := hardlinksProtected(); k != "1\n" {
 		t.Skip("needs fs.protected_hardlinks=1, which is " + k)
 	}
@@ -36,7 +58,7 @@ func TestLikeLinux(t *testing.T) {
 		if err != nil {
 			rt.Fatal(err)
 		}
-		l := &likeLinux{world: newWorld(t), inos: map[uint64]fs.Ino{}}
+		l := &likeLinux{world: newWorld(t), callers: callers, inos: map[uint64]fs.Ino{}}
 		if err := os.Chmod(dir, 0o755); err != nil {
 			rt.Fatal(err)
 		}
@@ -50,12 +72,13 @@ func TestLikeLinux(t *testing.T) {
 			}
 			defer unix.Close(l.fd[i])
 			mode := rapid.SampledFrom([]uint32{0o755, 0o777, 0o1777, 0o2777, 0o3770, 0o700}).Draw(rt, "mode")
-			uid := rapid.SampledFrom([]int{0, 1, 2}).Draw(rt, "owner")
-			if err := errors.Join(unix.Fchown(l.fd[i], uid, uid+10), unix.Fchmod(l.fd[i], mode)); err != nil {
+			owner := rapid.SampledFrom(owners).Draw(rt, "owner")
+			err = errors.Join(unix.Fchown(l.fd[i], int(owner.UID), int(owner.GID)), unix.Fchmod(l.fd[i], mode))
+			if err != nil {
 				rt.Fatal(err)
 			}
 			l.dir[i] = l.mkdir(1, name)
-			l.do(&fs.SetAttr{Ino: l.dir[i], Set: fs.SetUID | fs.SetGID, UID: uint32(uid), GID: uint32(uid + 10)})
+			l.do(&fs.SetAttr{Ino: l.dir[i], Set: fs.SetUID | fs.SetGID, UID: owner.UID, GID: owner.GID})
 			l.do(&fs.SetAttr{Ino: l.dir[i], Set: fs.SetMode, Mode: mode})
 		}
 		rt.Repeat(map[string]func(*rapid.T){
@@ -77,21 +100,26 @@ func hardlinksProtected() string {
 
 type likeLinux struct {
 	*world
-	fd   [2]int
-	dir  [2]fs.Ino
-	inos map[uint64]fs.Ino
+	callers []fs.Cred
+	fd      [2]int
+	dir     [2]fs.Ino
+	inos    map[uint64]fs.Ino
 }
 
-// user draws the caller: root or one of two other users, one of whom has a supplementary group.
+// user draws the caller.
 func (l *likeLinux) user(t *rapid.T) fs.Cred {
-	return rapid.SampledFrom([]fs.Cred{
-		{}, {UID: 1, GID: 11}, {UID: 2, GID: 12, Groups: []uint32{11}}, {UID: 3, GID: 13},
-	}).Draw(t, "user")
+	return rapid.SampledFrom(l.callers).Draw(t, "user")
 }
 
 // both makes the system call as the user, applies the operation, and compares the errors.
 func (l *likeLinux) both(t *rapid.T, cred fs.Cred, op fs.Op, call func() error) bool {
-	want := as(t, cred, call)
+	var want syscall.Errno
+	if len(l.callers) == 1 { // the user who runs the test
+		errors.As(call(), &want)
+	} else {
+		want = as(t, cred, call)
+	}
+
 	tx := l.tx(op)
 	tx.Check, tx.Cred = true, cred
 	_, err := l.apply(tx)

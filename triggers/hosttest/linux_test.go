@@ -3,6 +3,7 @@ package hosttest
 import (
 	"io/fs"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"runtime"
@@ -14,19 +15,22 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // TestLinux replays the transcripts on a local filesystem to show that they match Linux. Inode
 // versions are not compared, because Linux has none.
 func TestLinux(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, for chroot")
-	}
 	var st unix.Statfs_t
 	if err := unix.Statfs(os.TempDir(), &st); err != nil || st.Type != unix.EXT4_SUPER_MAGIC {
 		t.Skip("needs a temporary directory on ext4: directory sizes differ")
 	}
+	if os.Geteuid() != 0 {
+		replayInUserNamespace(t)
+		return
+	}
+
 	roots := t.TempDir() // removed by this test; the subtests cannot see it after chroot
 	Run(t, "testdata", func(t *testing.T) wake.Host {
 		if strings.HasSuffix(t.Name(), "/limits") {
@@ -52,6 +56,29 @@ func TestLinux(t *testing.T) {
 		})
 		return h
 	})
+}
+
+// replayInUserNamespace runs TestLinux for an ordinary user, who may call chroot in a user namespace.
+func replayInUserNamespace(t *testing.T) {
+	const withOwners = "attributes" // gives files to other users, whom the namespace lacks
+
+	cmd := exec.Command("/proc/self/exe", "-test.v", "-test.run=^TestLinux$", "-test.skip=/^"+withOwners+"$")
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags:  unix.CLONE_NEWUSER,
+		UidMappings: []syscall.SysProcIDMap{{HostID: os.Geteuid(), Size: 1}},
+		GidMappings: []syscall.SysProcIDMap{{HostID: os.Getegid(), Size: 1}},
+		Chroot:      "/", // fails the start on a machine that gives such a namespace no capabilities
+	}
+	out, err := cmd.CombinedOutput()
+	if cmd.Process == nil {
+		t.Log("no user namespace:", err)
+		testkit.NeedRoot(t)
+	}
+	if err != nil || !strings.Contains(string(out), "--- PASS: TestLinux/") {
+		t.Errorf("%v\n%s", err, out)
+	}
+
+	t.Run(withOwners, func(t *testing.T) { testkit.NeedRoot(t) })
 }
 
 // local is a Host on the root directory of its thread.
