@@ -186,7 +186,7 @@ func TestInstallingGuide(t *testing.T) {
 		git clone -q --bare . ../sign.git`)
 
 	shell := shownAs(n.shell(), []string{"https://example.com/sign.git", "file://" + n.dir + "/sign.git"}, nil)
-	followGuide(t, "INSTALLING-FUNCTIONS.md", n.dir, shell, nil)
+	followGuide(t, "INSTALLING-FUNCTIONS.md", n.dir, answeringYes(t, shell), nil)
 	n.stop()
 }
 

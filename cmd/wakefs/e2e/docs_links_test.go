@@ -47,8 +47,11 @@ var (
 	notInAnchor     = regexp.MustCompile(`[^a-z0-9 -]`)
 )
 
-// hasAnchor reports whether a Markdown page has a heading with this anchor.
+// hasAnchor reports whether a Markdown page has a heading with this anchor, or an invisible anchor.
 func hasAnchor(page, anchor string) bool {
+	if strings.Contains(page, `<a id="`+anchor+`">`) {
+		return true
+	}
 	for _, m := range markdownHeading.FindAllStringSubmatch(page, -1) {
 		if strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-") == anchor {
 			return true

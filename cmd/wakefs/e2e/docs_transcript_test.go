@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // A guide shows commands and their output in fenced blocks, and the tests paste them:
@@ -195,6 +197,25 @@ func keepingVariables(t *testing.T, shell func(string) string) func(string) stri
 	saved := fileWith(t, "")
 	return func(line string) string {
 		return shell(fmt.Sprintf(". '%s'\n%s\nexport -p >'%[1]s'", saved, line))
+	}
+}
+
+// answeringYes returns a shell whose standard input is a terminal, on which each command finds the
+// answer "y". The output shows that answer after a question, as the terminal's echo would.
+func answeringYes(t *testing.T, shell func(string) string) func(string) string {
+	return func(line string) string {
+		keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+		succeed(t, err)
+		defer keyboard.Close()
+
+		succeed(t, unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
+		terminal, err := unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)
+		succeed(t, err)
+		_, err = keyboard.WriteString("y\n")
+		succeed(t, err)
+
+		out := shell(fmt.Sprintf("exec </dev/pts/%d\n%s", terminal, line))
+		return strings.ReplaceAll(out, "[y/N] ", "[y/N] y\n")
 	}
 }
 
