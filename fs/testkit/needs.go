@@ -2,7 +2,6 @@ package testkit
 
 import (
 	"os"
-	"os/exec"
 	"testing"
 )
 
@@ -18,7 +17,8 @@ func NeedRoot(t testing.TB) {
 	}
 }
 
-// NeedFUSE skips a test that mounts a FUSE file system, if this process cannot mount one.
+// NeedFUSE skips a test that mounts a FUSE file system, or runs a program in a sandbox, if this
+// process cannot open /dev/fuse.
 func NeedFUSE(t testing.TB) {
 	t.Helper()
 	// A container can have a device that it may not open, so stat would not be enough.
@@ -28,9 +28,5 @@ func NeedFUSE(t testing.TB) {
 	}
 	if err := device.Close(); err != nil {
 		t.Fatal(err)
-	}
-
-	if _, err := exec.LookPath("fusermount3"); err != nil && os.Geteuid() != 0 {
-		t.Skip("needs FUSE (an ordinary user mounts with fusermount3, from the package fuse3)")
 	}
 }

@@ -72,7 +72,7 @@ func mounted(t *testing.T, byHelper bool, lookup func(name string)) *Conn {
 	o := &gofuse.MountOptions{
 		FsName: "test", Name: "test", MaxWrite: 128 << 10, DirectMountStrict: !byHelper && os.Geteuid() == 0,
 	}
-	if byHelper && helper().Err != nil {
+	if !o.DirectMountStrict && helper().Err != nil {
 		t.Skip("there is no fusermount here: install fuse3")
 	}
 	c, err := Open(&anyFS{RawFileSystem: gofuse.NewDefaultRawFileSystem(), lookup: lookup}, t.TempDir(), o, slog.Default())

@@ -15,6 +15,7 @@ import (
 
 func newProgramPool(t *testing.T) *Pool {
 	t.Helper()
+	testkit.NeedFUSE(t)
 	programs, err := AllowPrograms([]string{"sh", "cat", "no-such-program"}, nil)
 	if err != nil {
 		t.Fatal(err)

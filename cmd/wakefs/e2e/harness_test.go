@@ -146,7 +146,9 @@ func newNode(t *testing.T, flags ...string) *testNode {
 			}
 		}
 		n.kill()
-		t.Logf("a node used %.1f s of CPU", time.Duration(n.cpu.Load()).Seconds())
+		if !t.Skipped() { // the report takes a skipped test's last line for the reason
+			t.Logf("a node used %.1f s of CPU", time.Duration(n.cpu.Load()).Seconds())
+		}
 		_ = unix.Unmount(n.mnt, unix.MNT_DETACH) // if anything is left there
 		unseal(n.mnt)
 		if err := os.RemoveAll(dir); err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
@@ -133,6 +134,7 @@ type world struct {
 
 func newWorld(t *testing.T, files map[string]string, paths ...string) *world {
 	t.Helper()
+	testkit.NeedFUSE(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

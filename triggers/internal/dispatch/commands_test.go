@@ -24,6 +24,7 @@ import (
 // entry, whose output is Python's.
 func python(t *testing.T, source string) (*cluster, func(args string) calllog.Entry) {
 	t.Helper()
+	testkit.NeedFUSE(t)
 	programs, err := worker.AllowPrograms([]string{"python3"}, nil)
 	must(t, err)
 	pool := worker.NewPool(worker.Options{Programs: programs})
