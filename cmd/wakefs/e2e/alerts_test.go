@@ -132,7 +132,7 @@ func (a *alerts) awaitPings() {
 }
 
 func TestAlertsOfOneNode(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	a := newAlerts(t)
 	n := newNode(t, a.flags()...)
 	n.giveSmallDisks(3, 64)
@@ -206,7 +206,7 @@ func (n *testNode) fillUp() {
 }
 
 func TestAlertOutlastsLeader(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	a := newAlerts(t)
 	a.startMail()
 	all := threeNodes(t, testkit.Addr(t), a.flags()...)
@@ -242,7 +242,7 @@ func TestAlertOutlastsLeader(t *testing.T) {
 }
 
 func TestOnlyRootReadsProblems(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	n := startNode(t)
 	const body = "_, err := c.Attention()\nreturn err"
 	n.deploy("undeclared", handler("//wake:on arrive /in/*\n//wake:attempts 1", body))

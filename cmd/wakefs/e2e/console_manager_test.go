@@ -51,7 +51,7 @@ func (n *testNode) holds(script string) {
 
 // TestFileManager has an ordinary user in the browser, and judges by the mount.
 func TestFileManager(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	for _, program := range []string{"python3", "ffmpeg"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skip(program + " is not installed; `make programs` installs it")

@@ -67,7 +67,7 @@ func (b *browser) copyable() string {
 // TestColleagues hands the console to two people without a shell. It is behind nginx with TLS and a
 // path prefix, and used by keyboard.
 func TestColleagues(t *testing.T) {
-	needRoot(t) // to ask the kernel what the users may do
+	testkit.NeedRoot(t) // to ask the kernel what the users may do
 	p, b := startProxied(t), newBrowser(t)
 	p.meetColleagues(b, func(string) { b.accessible() })
 	p.checkSingleSignOn()

@@ -30,7 +30,7 @@ type team struct {
 }
 
 func newTeam(t *testing.T, look func(*browser, string)) *team {
-	needRoot(t) // for functions that run as root
+	testkit.NeedRoot(t) // for functions that run as root
 	n := startNode(t, "--web", testkit.Addr(t))
 	team := &team{testNode: n, boss: newBrowser(t), desk: newBrowser(t), look: look}
 	team.boss.logIn(n)

@@ -71,7 +71,7 @@ func TestConsole(t *testing.T) {
 		part(n, b)
 	}
 	t.Run("as an ordinary user", func(part *testing.T) {
-		needRoot(part) // to give a function to another user
+		testkit.NeedRoot(part) // to give a function to another user
 		n.t, b.t = part, part
 		defer func() { n.t, b.t = t, t }()
 		ordinaryUser(n, b)

@@ -5,10 +5,12 @@ package e2e
 import (
 	"os"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 func TestScreenshotsOfUsers(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	if err := os.MkdirAll(screenshots, 0o755); err != nil {
 		t.Fatal(err)
 	}

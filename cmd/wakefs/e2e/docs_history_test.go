@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // ofOneRun matches what differs from run to run in these guides, beyond what typeIn ignores.
@@ -61,7 +63,7 @@ func (n *testNode) followInSrv(page string, before func(docBlock)) {
 }
 
 func TestHistoryGuide(t *testing.T) {
-	needRoot(t) // the page shows root's ID
+	testkit.NeedRoot(t) // the page shows root's ID
 	n := startNode(t)
 	n.write("project/report.txt", "first draft\n")
 	n.write("project/notes.txt", "call Bob\n")

@@ -15,6 +15,8 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // heldDisk is a disk on which no shard becomes durable until it is released. Its other files work,
@@ -92,7 +94,7 @@ func (n *testNode) serveWebhook() {
 // TestOperatingGuide pastes Operating into a node that loses a disk, gets two, and is joined by
 // another node.
 func TestOperatingGuide(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	spare, release := mountHeldDisk(t)
 	defer release() // a node cannot be killed while it waits for that disk
 

@@ -13,7 +13,7 @@ import (
 
 // startOffice starts a node whose mount other users can reach.
 func startOffice(t *testing.T, flags ...string) *testNode {
-	needRoot(t) // to act as other users
+	testkit.NeedRoot(t) // to act as other users
 	for _, program := range []string{"setfacl", "setpriv", "curl"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skipf("%v; run make programs", err)

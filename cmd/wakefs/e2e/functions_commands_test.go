@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers"
 )
 
@@ -639,7 +640,7 @@ func TestWhy(t *testing.T) {
 
 // A user's function gets no event for a file in a folder that is closed to her.
 func TestWhyOfClosedFolder(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	n := startNode(t)
 	n.write("triggers/.upper", upperScript)
 	n.script("mkdir -m 700 mnt/inbox; cd mnt/triggers; chown 4321:4321 .upper; mv .upper upper.go")

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // hasDemotedChild reports whether a process that the node has started runs under SCHED_IDLE.
@@ -30,7 +32,7 @@ func (n *testNode) hasDemotedChild() bool {
 
 // TestFunctionsYieldToRemoteMount leaves the node's own mount alone.
 func TestFunctionsYieldToRemoteMount(t *testing.T) {
-	needRoot(t) // others may not leave SCHED_IDLE, so their workers never enter it
+	testkit.NeedRoot(t) // others may not leave SCHED_IDLE, so their workers never enter it
 	n := startNode(t)
 	m := n.mount()
 	m.write("triggers/f.go", strings.Replace(handler("//wake:on ready /in/*\n//wake:budget wall=1h",

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // saveAsVim saves a file with the system calls of vim, all in this process.
@@ -16,7 +18,7 @@ func saveAsVim(name, content string) error {
 
 // TestSaveWithBackupFile checks that history takes an editor's three steps for one replacement.
 func TestSaveWithBackupFile(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	n := startNode(t)
 	check := func(err error) {
 		t.Helper()

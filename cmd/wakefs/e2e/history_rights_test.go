@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestUndoOpensNothing asks the kernel what a guest may do with the files that an undo returns.
 func TestUndoOpensNothing(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	if _, err := exec.LookPath("setfacl"); err != nil {
 		t.Skipf("%v; run make programs", err)
 	}
@@ -36,7 +37,7 @@ func TestUndoOpensNothing(t *testing.T) {
 
 // Files that were copied in, as from a backup, have the IDs of users who are unknown here.
 func TestNewUserGetsNoIDOfAFile(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	n := startNode(t)
 	n.prints("mkdir theirs; chown 70000:70001 theirs", "")
 	user := jsonOf[admin.User](n, "user", "add", "intern", "--group", "students")

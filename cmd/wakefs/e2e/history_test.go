@@ -61,14 +61,10 @@ func randomText(seed byte, size int) string {
 	return string(b)
 }
 
-func needRoot(t *testing.T) {
-	testkit.NeedRoot(t)
-}
-
 // TestSnapshots takes a snapshot, destroys the tree, and brings it back, on two mounts and across a
 // restart and a restore of the metadata.
 func TestSnapshots(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	n := startNode(t)
 	n.write("p/big", randomText(1, 5<<20))
 	n.write("p/sub/small", "small")
@@ -139,7 +135,7 @@ func hasXattr(path, name string, value []byte) bool {
 
 // TestPastPermissions checks that an ordinary user needs the permissions of then and of now.
 func TestPastPermissions(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	const user, denied = 4321, "Permission denied"
 	n := startNode(t, "--suid")
 	n.ok("history", "on", "--min-age", "0s")
@@ -247,7 +243,7 @@ func Handle(ctx *wake.Context, ev wake.Event) error {
 // TestHistoryIsEvicted writes and deletes far more than small disks hold, at full speed. No write
 // may fail, a named snapshot must stay, and status must say that history was cut short.
 func TestHistoryIsEvicted(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	n := newNode(t)
 	for i := range 3 {
 		dir := fmt.Sprint(n.dir, "/small", i)
@@ -286,7 +282,7 @@ func TestHistoryIsEvicted(t *testing.T) {
 // TestHistoryOnReleasedData starts history in the data of each release. A snapshot of it must stay
 // as it was when everything is deleted.
 func TestHistoryOnReleasedData(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	saved, err := filepath.Glob("testdata/released/*/*.tar.zst")
 	if err != nil {
 		t.Fatal(err)

@@ -250,7 +250,7 @@ func (s *survivor) attributes() {
 // surviveKills runs the survivors behind a bind mount of each node, until the nodes have been
 // killed so many times. Between two signals, each survivor completes a round.
 func surviveKills(t *testing.T, kills int, nodes ...*keptNode) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	var all []*survivor
 	var running sync.WaitGroup

@@ -29,7 +29,7 @@ func TestModelOfTeamsOnThreeNodes(t *testing.T) {
 }
 
 func modelOnThreeNodes(t *testing.T) *model.Model {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	listen, s3, console := testkit.Addr(t), testkit.Addr(t), testkit.Addr(t)
 	a := startNode(t, "--allow-run", "sh", "--disks", "1", "--listen", listen)
 	b := a.join(listen, "--allow-run", "sh")

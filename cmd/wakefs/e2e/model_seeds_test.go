@@ -96,7 +96,7 @@ func checkEachWaySucceeded(t *testing.T, succeeded map[string]int) {
 
 // modelOnOneNode starts a node and a second mount.
 func modelOnOneNode(t *testing.T) *model.Model {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	s3, console := testkit.Addr(t), testkit.Addr(t)
 	n := startNode(t, "--allow-run", "sh", "--s3", s3, "--web", console)
 	return newModel(t, [2]*testNode{n, n.mount()}, s3, console)

@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestHandleOfDeletedFileIsStale opens a file as an NFS server does. A reader on another mount
 // keeps the inode from the reaper.
 func TestHandleOfDeletedFileIsStale(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	n := startNode(t)
 	m := n.mount()
 	n.write("f", "text")

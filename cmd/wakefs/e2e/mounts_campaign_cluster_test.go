@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/e2e/internal/mounts"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // mountCampaign is three nodes and a remote mount, each with a keeper, a network namespace and
@@ -33,7 +34,7 @@ type mountCampaign struct {
 
 // startMountCampaign starts the servers. Those that config.Earlier names run the program earlier.
 func startMountCampaign(t *testing.T, config mounts.Config, earlier string) *mountCampaign {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	c := &mountCampaign{t: t, config: config, bridge: newBridge(t)}
 	dir, err := os.MkdirTemp("", "wakefs-mounts-")
 	succeed(t, err)

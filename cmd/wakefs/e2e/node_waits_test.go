@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // awaitAttention waits until `status --check` fails with all of the texts.
@@ -101,7 +103,7 @@ func TestProcessThatCannotEnd(t *testing.T) {
 
 // TestHangingPathsBlockNoCommand stops the server of a declared path, a --run-path and --scratch.
 func TestHangingPathsBlockNoCommand(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	nfs := startNode(t)
 	nfs.script("chmod 755 .; cd mnt; mkdir declared shared scratch")
 	n := startNode(t, "--run-path", nfs.path("shared"), "--scratch", nfs.path("scratch"))
@@ -139,7 +141,7 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/out/`+na
 }
 
 func TestHangingFolderOfScripts(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	nfs := startNode(t)
 	nfs.script("mkdir mnt/scripts")
 	n := startNode(t, "--triggers", nfs.path("scripts"))

@@ -231,7 +231,7 @@ var saveOffsite = flag.String("save-offsite", "", "copy a release's data with th
 
 // TestOffsiteFormats restores the copies that were made of the releases' data directories.
 func TestOffsiteFormats(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	source := func(release string) string { return "testdata/released/" + release + "/clean" }
 	if *saveOffsite != "" {
 		saveCopy(t, source(*saveOffsite)+".tar.zst", "testdata/offsite/"+*saveOffsite+".tar.zst")

@@ -32,7 +32,7 @@ import (
 //  4. An undo names it if, and only if, it has other permissions.
 func TestCopiesPassBarriers(t *testing.T) {
 	const seedsInTest = 150
-	needRoot(t)
+	testkit.NeedRoot(t)
 	site := newCopySite(t)
 	first, seeds := testkit.Seed(t), envInt(t, "WAKEFS_SEEDS", seedsInTest)
 

@@ -56,7 +56,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 // TestBillAgreesWithClients lets four tenants each use one service. The month's bill must have the
 // requests and bytes that their clients have counted, and the CPU time in the function's log.
 func TestBillAgreesWithClients(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	console := "http://" + testkit.Addr(t)
 	n := startNode(t, "--s3", testkit.Addr(t), "--web", strings.TrimPrefix(console, "http://"))
 	n.script(`mkdir -p mnt/tenants/{s3,console,link,functions} && cd mnt/tenants

@@ -27,7 +27,7 @@ import (
 //
 // WAKEFS_SEED sets the first seed and WAKEFS_SEEDS their number.
 func TestSamplesAgainstTheirFiles(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	first := testkit.Seed(t)
 	for seed := range uint64(envInt(t, "WAKEFS_SEEDS", 1)) {
 		t.Run(fmt.Sprint("seed ", first+seed), func(t *testing.T) { newLab(t, first+seed).play() })

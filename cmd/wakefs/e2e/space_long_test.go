@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // These tests run real programs that overwrite in place, on disks of twice their data's size. The
@@ -17,7 +19,7 @@ import (
 
 // startTightNode starts a node with room for about 1 GiB, and returns how long to load it.
 func startTightNode(t *testing.T) (*testNode, time.Duration) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	n := newNode(t)
 	n.giveSmallDisks(3, 560)
 	n.start()

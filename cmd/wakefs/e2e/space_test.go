@@ -175,7 +175,7 @@ func (m *images) snapshotAfter(name string) string {
 
 // TestOverwritingOneNode overwrites files on three small disks, and kills the node.
 func TestOverwritingOneNode(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	n := newNode(t, "--snapshot-every", "2s")
 	n.giveSmallDisks(3, 128)
 	n.start()
@@ -187,7 +187,7 @@ func TestOverwritingOneNode(t *testing.T) {
 
 // startSmallCluster starts three nodes with a disk of 128 MiB each. healthy waits until they are.
 func startSmallCluster(t *testing.T) (nodes []*testNode, healthy func()) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	first := testkit.Addr(t)
 	for i := range 3 {
 		n := newNode(t, "--snapshot-every", "2s", "--listen", first)
@@ -226,7 +226,7 @@ func TestOverwritingThreeNodes(t *testing.T) {
 // TestFullDisksNameTheSnapshot fills disks with what only a snapshot keeps. status must say so, and
 // deleting the snapshot must let the next write through.
 func TestFullDisksNameTheSnapshot(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	n := newNode(t)
 	n.giveSmallDisks(3, 64)
 	n.start()
@@ -251,7 +251,7 @@ func TestFullDisksNameTheSnapshot(t *testing.T) {
 // TestKilledWriterTakesNoSpace kills a node that has stored data of an open file, but not committed
 // it. All of that space must be writable again.
 func TestKilledWriterTakesNoSpace(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	n := newNode(t)
 	n.giveSmallDisks(3, 64)
 	n.start()
@@ -295,7 +295,7 @@ func TestKilledWriterTakesNoSpace(t *testing.T) {
 // TestRemovalThatCannotFit asks for disk changes that would stall on a full file system, and fill
 // it for good.
 func TestRemovalThatCannotFit(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	n := newNode(t)
 	n.giveSmallDisks(3, 64)
 	small := n.dir + "/smaller"

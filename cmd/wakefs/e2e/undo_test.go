@@ -130,7 +130,7 @@ func TestFunctionDeclinesHistory(t *testing.T) {
 
 // TestUndoAndQuotaOnFollower gives all commands to a follower, about the files of an ordinary user.
 func TestUndoAndQuotaOnFollower(t *testing.T) {
-	needRoot(t)
+	testkit.NeedRoot(t)
 	nodes := threeNodes(t, testkit.Addr(t))
 	leader := nodes[0].leader(nodes[:]...)
 	n := without(nodes[:], leader)[0]
