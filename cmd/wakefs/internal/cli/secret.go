@@ -36,7 +36,7 @@ output and errors of functions.`,
 
 func newSecretAdd() *cobra.Command {
 	var file string
-	q := admin.SecretRequest{Owner: uint32(os.Getuid())}
+	var q admin.SecretRequest
 	cmd := &cobra.Command{
 		Use: "add NAME", Aliases: []string{"set"},
 		Short:   "Add or replace a secret, from standard input, without the final newline",
@@ -59,13 +59,16 @@ func newSecretAdd() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if !cmd.Flags().Changed("owner") {
+				q.Owner = uint32(os.Getuid())
+			}
 			q.Name, q.Value = a[0], strings.TrimSuffix(strings.TrimSuffix(string(b), "\n"), "\r")
 			_, err = call(cmd.Context(), admin.AddSecret, q)
 			return err
 		},
 	}
 	cmd.Flags().StringVar(&file, "file", "", "a file that holds the value")
-	cmd.Flags().Uint32Var(&q.Owner, "owner", q.Owner, "UID whose functions may use it, in addition to root's (default: you)")
+	cmd.Flags().Uint32Var(&q.Owner, "owner", 0, "UID whose functions may use it, in addition to root's (default: you)")
 	return cmd
 }
 
