@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/testkit"
-	"golang.org/x/sys/unix"
 )
 
 const scriptSection = "\n## A script that you have\n"
@@ -92,7 +91,7 @@ func (u *readmeUser) run(block string) {
 		u.stop = func() {}
 		_ = syscall.Kill(-sh.Process.Pid, syscall.SIGINT) // ^C
 		_ = sh.Wait()                                     // make reports the signal
-		if unix.Unmount(u.path("mnt"), unix.MNT_DETACH) == nil {
+		if detach(u.path("mnt")) {
 			t.Errorf("^C left the mount behind:\n%s", &log)
 		}
 	}

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers"
 )
 
@@ -418,62 +420,75 @@ func TestNamespaces(t *testing.T) {
 // TestLimitJourney checks that calls wait for their function's and their owner's rate limit, and
 // that other functions do not.
 func TestLimitJourney(t *testing.T) {
-	n := startNode(t, "--owner-limit", "calls=3/1h")
-	n.deploy("few", strings.ReplaceAll(strings.Replace(upperScript, "//wake:on", "//wake:limit calls=2/1h\n//wake:on", 1),
-		"/outbox/", "/few/"))
-	n.deploy("users", strings.ReplaceAll(upperScript, "/outbox/", "/users/"))
-	for _, dir := range []string{"few", "users"} {
-		if err := os.Mkdir(n.path(dir), 0o777); err != nil {
-			t.Fatal(err)
+	t.Run("of a function", func(t *testing.T) {
+		n := startNode(t)
+		n.deploy("few", strings.Replace(upperScript, "//wake:on", "//wake:limit calls=2/1h\n//wake:on", 1))
+		n.stopsAtLimit("few", 2)
+		if out := n.ok("trigger", "show", "few"); !strings.Contains(out, "limit 2 calls in 1h0m0s") {
+			t.Errorf("no limit in\n%s", out)
 		}
-		if err := os.Chmod(n.path(dir), 0o777); err != nil {
-			t.Fatal(err)
-		}
-	}
-	root := os.Getuid() == 0
-	if root {
-		if err := os.Chown(n.path("triggers", "users.go"), 1234, 1234); err != nil {
-			t.Fatal(err)
-		}
-		n.write("triggers/users.go", strings.ReplaceAll(upperScript, "/outbox/", "/users/")+"// for its new owner\n")
-		n.eventually("the owner", func() error {
-			if r := n.triggers()["users"]; r.Owner != 1234 {
-				return fmt.Errorf("%+v", r)
-			}
-			return nil
-		})
-	}
-	for i := range 5 {
-		n.write(fmt.Sprintf("inbox/%d.txt", i), "x")
-	}
-	limited := func() error {
-		few, users := n.triggers()["few"], n.triggers()["users"]
-		if few.Done != 2 || few.Backlog != 3 || few.LimitedUntil.IsZero() {
-			return fmt.Errorf("%+v", few)
-		}
-		if root && (users.Done != 3 || users.Backlog != 2 || users.LimitedUntil.IsZero()) {
-			return fmt.Errorf("%+v", users)
-		}
-		return nil
-	}
-	n.eventually("the limits", limited)
-	n.stop()
-	n.start()
-	n.eventually("the limits after a restart", limited)
-	if out := n.ok("trigger", "show", "few"); !strings.Contains(out, "limit 2 calls in 1h0m0s") {
-		t.Errorf("no limit in\n%s", out)
-	}
-	// Without the limit the rest is done at once.
-	n.deploy("few", strings.ReplaceAll(upperScript, "/outbox/", "/few/"))
-	n.eventually("the rest", func() error {
-		if r := n.triggers()["few"]; r.Done != 5 || r.Backlog != 0 || r.State != "live" {
-			return fmt.Errorf("%+v", r)
-		}
-		return nil
+
+		n.deploy("few", upperScript) // without the limit, the rest is done at once
+		n.handlesAllFive("few")
+		n.stop()
 	})
-	n.stop()
+
+	t.Run("of an owner", func(t *testing.T) {
+		n := startNode(t, "--owner-limit", "calls=3/1h")
+		owner := cmp.Or(os.Geteuid(), 1234) // not root, who has no limit
+		n.write("users.go", upperScript)
+		n.script("cd mnt; mkdir -m 777 outbox; chown %d users.go; mv users.go triggers/", owner)
+		n.ok("trigger", "wait")
+		n.stopsAtLimit("users", 3)
+		n.stop()
+	})
+
+	t.Run("root has none", func(t *testing.T) {
+		testkit.NeedRoot(t)
+		n := startNode(t, "--owner-limit", "calls=3/1h")
+		n.deploy("roots", upperScript)
+		n.sendFive()
+		n.handlesAllFive("roots")
+		n.stop()
+	})
+
 	if _, stderr, code := runWakefs(t, "up", "--owner-limit", "much"); code != exitUsage ||
 		!strings.Contains(stderr, "calls=100/1m or cpu=30s/1h") {
 		t.Errorf("exit %d, %s", code, stderr)
 	}
+}
+
+func (n *testNode) sendFive() {
+	n.t.Helper()
+	for i := range 5 {
+		n.write(fmt.Sprintf("inbox/%d.txt", i), "x")
+	}
+}
+
+// stopsAtLimit sends five files, of which the function handles only limit, even after a restart.
+func (n *testNode) stopsAtLimit(function string, limit int) {
+	n.t.Helper()
+	n.sendFive()
+
+	limited := func() error {
+		f := n.triggers()[function]
+		if int(f.Done) != limit || int(f.Backlog) != 5-limit || f.LimitedUntil.IsZero() {
+			return fmt.Errorf("%+v", f)
+		}
+		return nil
+	}
+	n.eventually("the limit", limited)
+	n.stop()
+	n.start()
+	n.eventually("the limit after a restart", limited)
+}
+
+func (n *testNode) handlesAllFive(function string) {
+	n.t.Helper()
+	n.eventually("all five files", func() error {
+		if f := n.triggers()[function]; f.Done != 5 || f.Backlog != 0 || f.State != "live" {
+			return fmt.Errorf("%+v", f)
+		}
+		return nil
+	})
 }

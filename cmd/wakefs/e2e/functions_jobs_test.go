@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strings"
@@ -42,10 +43,11 @@ func (n *testNode) wantOutput(want string, args ...string) {
 // is hidden from her.
 func TestNightlyJob(t *testing.T) {
 	n := startNode(t)
-	n.script(`cd mnt; mkdir -p data/{a,b,private} gate; chmod 700 data/private; touch gate/all
+	owner := cmp.Or(os.Geteuid(), 1234) // not root, whose function would find data/private
+	n.script(`cd mnt; mkdir -p data/{a,b,private} gate; touch gate/all
 		for i in $(seq 150); do echo $i > data/a/$i.log; done
 		touch data/b/busy.log data/b/half.log.part data/b/other.txt data/private/secret.log
-		chown -R 1234 data/a data/b`)
+		chmod 0 data/private; chown -R %d data/a data/b`, owner)
 	busy, err := os.OpenFile(n.path("data/b/busy.log"), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -61,7 +63,7 @@ func TestNightlyJob(t *testing.T) {
 	}
 	w.Write([]byte("x"))
 	return w.Close()`))
-	n.script(`chown 1234 mnt/mark.go; mv mnt/mark.go mnt/triggers/`)
+	n.script(`chown %d mnt/mark.go; mv mnt/mark.go mnt/triggers/`, owner)
 	n.wantOutput("every 0 3 * * * Europe/Berlin /data/**/*.log", "function", "list")
 
 	n.ok("function", "run", "mark")
@@ -77,6 +79,7 @@ func TestNightlyJob(t *testing.T) {
 	n.ok("function", "wait")
 	n.ok("function", "run", "mark")
 	n.ok("function", "wait")
+	n.script("chmod 700 mnt/data/private")
 	if got := n.script(`find mnt/data -name '*.marks' -printf '%%s\n' | uniq -c`); got != "151 2" {
 		t.Errorf("the marks, by number: %s", got)
 	}

@@ -149,7 +149,7 @@ func newNode(t *testing.T, flags ...string) *testNode {
 		if !t.Skipped() { // the report takes a skipped test's last line for the reason
 			t.Logf("a node used %.1f s of CPU", time.Duration(n.cpu.Load()).Seconds())
 		}
-		_ = unix.Unmount(n.mnt, unix.MNT_DETACH) // if anything is left there
+		detach(n.mnt) // if anything is left there
 		unseal(n.mnt)
 		if err := os.RemoveAll(dir); err != nil {
 			t.Error(err)
@@ -159,6 +159,14 @@ func newNode(t *testing.T, flags ...string) *testNode {
 		}
 	})
 	return n
+}
+
+// detach removes a FUSE mount, even a dead or busy one, and reports whether there was one.
+func detach(dir string) bool {
+	if os.Geteuid() == 0 {
+		return unix.Unmount(dir, unix.MNT_DETACH) == nil
+	}
+	return exec.Command("fusermount3", "-uz", dir).Run() == nil
 }
 
 // start starts the node and waits for "ready".

@@ -247,10 +247,24 @@ func (s *survivor) attributes() {
 	}
 }
 
-// surviveKills runs the survivors behind a bind mount of each node, until the nodes have been
+// volume makes a folder on the mount, and returns a path to it. As root, that path leads through a
+// bind mount, as a container's does.
+func (k *keptNode) volume(name string) string {
+	k.must(os.Mkdir(k.path(name), 0o755))
+	if os.Geteuid() != 0 {
+		return k.path(name)
+	}
+
+	bind := filepath.Join(k.dir, "bind")
+	k.must(os.Mkdir(bind, 0o755))
+	k.must(unix.Mount(k.path(name), bind, "", unix.MS_BIND, ""))
+	k.t.Cleanup(func() { k.must(unix.Unmount(bind, unix.MNT_DETACH)) })
+	return bind
+}
+
+// surviveKills runs the survivors in a volume of each node, until the nodes have been
 // killed so many times. Between two signals, each survivor completes a round.
 func surviveKills(t *testing.T, kills int, nodes ...*keptNode) {
-	testkit.NeedRoot(t)
 	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	var all []*survivor
 	var running sync.WaitGroup
@@ -265,11 +279,9 @@ func surviveKills(t *testing.T, kills int, nodes ...*keptNode) {
 		running.Wait()
 	}()
 	for i, k := range nodes {
-		volume, bind := k.path(fmt.Sprint("volume", i)), filepath.Join(k.dir, "bind")
-		k.must(errors.Join(os.Mkdir(volume, 0o755), os.Mkdir(bind, 0o755), unix.Mount(volume, bind, "", unix.MS_BIND, "")))
-		t.Cleanup(func() { k.must(unix.Unmount(bind, unix.MNT_DETACH)) })
+		volume := k.volume(fmt.Sprint("volume", i))
 		for _, name := range slices.Sorted(maps.Keys(survivors)) {
-			s := &survivor{t: t, dir: filepath.Join(bind, name), stop: &stop, random: rand.New(rand.NewPCG(random.Uint64(), 0))}
+			s := &survivor{t: t, dir: filepath.Join(volume, name), stop: &stop, random: rand.New(rand.NewPCG(random.Uint64(), 0))}
 			// The programs on the other nodes leave some CPU to one that starts.
 			s.rest = time.Millisecond + time.Duration(len(nodes)-1)*40*time.Millisecond
 			k.must(os.Mkdir(s.dir, 0o755))

@@ -22,7 +22,6 @@ import (
 // TestMountsLikeADisk runs random operations on alternating mounts and on a local disk. Each must
 // have the same result, and every mount must show the same files.
 func TestMountsLikeADisk(t *testing.T) {
-	testkit.NeedRoot(t) // changes owners
 	steps := 200
 	if s := os.Getenv("WAKEFS_MOUNT_ROUNDS"); s != "" {
 		steps, _ = strconv.Atoi(s)
