@@ -64,7 +64,7 @@ func randomText(seed byte, size int) string {
 // TestSnapshots takes a snapshot, destroys the tree, and brings it back, on two mounts and across a
 // restart and a restore of the metadata.
 func TestSnapshots(t *testing.T) {
-	me := uint32(os.Geteuid())
+	testkit.NeedRoot(t) // for mkdir in .past
 	n := startNode(t)
 	n.write("p/big", randomText(1, 5<<20))
 	n.write("p/sub/small", "small")
@@ -77,7 +77,7 @@ func TestSnapshots(t *testing.T) {
 	n.prints("cat .past/later/p/sub/small; rmdir .past/later; ls .past; find . -path ./triggers -prune -o -print",
 		"smallmore\nbefore\ndeleted\n.\n")
 	for _, line := range []string{"echo x >> big", "rm big", "touch new", "chmod 600 big", "mv big other", "ln big ../../../big"} {
-		n.refuses(me, "cd .past/before/p; "+line, "Read-only file system")
+		n.refuses(0, "cd .past/before/p; "+line, "Read-only file system")
 	}
 	for name, want := range map[string]string{"before": "already exists", "deleted": "already exists", "a/b": "slash"} {
 		if _, stderr, code := n.run("snapshot", "create", name); code != exitFailed || !strings.Contains(stderr, want) {
@@ -87,7 +87,7 @@ func TestSnapshots(t *testing.T) {
 	other := n.mount()
 	other.prints("diff -r --no-dereference .past/before/p "+n.dir+"/want; mkdir .past/theirs", "")
 	n.prints("ls .past; rmdir .past/theirs", "before\ndeleted\ntheirs\n")
-	other.refuses(me, "ls .past/theirs", "No such file")
+	other.refuses(0, "ls .past/theirs", "No such file")
 	other.stop()
 
 	stripes := n.status().Stripes
