@@ -66,6 +66,12 @@ func newWorld(t *testing.T) *world {
 	t.Cleanup(func() { check(t, other.Close(context.Background())) })
 	w.files, w.admin = other.Files(), w.logInAdmin()
 	ask[admin.History](w, "history.set", admin.HistoryRequest{On: true, MinAge: new(0.0)})
+
+	// The folder belongs to whoever runs the test. Only root's can hold the scripts of other users.
+	triggers, err := w.files.Resolve(t.Context(), "/triggers", false)
+	check(t, err)
+	_, err = w.files.SetAttr(t.Context(), cred(0), &fs.SetAttr{Ino: triggers.Ino, Set: fs.SetUID | fs.SetGID})
+	check(t, err)
 	return w
 }
 
