@@ -29,8 +29,8 @@ func TestLikeLinux(t *testing.T) {
 	compareWithLinux(t, callers, owners)
 }
 
-// TestLikeLinuxAsOneUser is the part of TestLikeLinux that needs no root: the user who runs the test
-// owns the directories, and makes all calls.
+// TestLikeLinuxAsOneUser is the part of TestLikeLinux that needs no root: the user who runs the
+// test owns the directories, and makes all calls.
 func TestLikeLinuxAsOneUser(t *testing.T) {
 	groups, err := os.Getgroups()
 	if err != nil {

@@ -58,7 +58,7 @@ func TestLinux(t *testing.T) {
 	})
 }
 
-// replayInUserNamespace runs TestLinux for an ordinary user, who may call chroot in a user namespace.
+// replayInUserNamespace runs TestLinux for an ordinary user, who may call chroot only there.
 func replayInUserNamespace(t *testing.T) {
 	const withOwners = "attributes" // gives files to other users, whom the namespace lacks
 
