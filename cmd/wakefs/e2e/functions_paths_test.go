@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -26,7 +27,8 @@ func TestDiscardedInputWarnsUntilDismissed(t *testing.T) {
 	n.inTerminal("f", `echo 'grep -q keep "$1" || rm "$1"' >run.sh
 		wakefs function new filter --in /in -- bash run.sh {file}
 		wakefs function new nightly --in /old --every @yearly -- bash run.sh {file}
-		cp -r filter nightly $top/mnt/triggers/; wakefs function wait`)
+		wakefs function new sender --in /send --server 127.0.0.1:9 -- bash run.sh {file}
+		cp -r filter nightly sender $top/mnt/triggers/; wakefs function allow sender --yes; wakefs function wait`)
 	warnings := func(arrival string) int {
 		n.write(arrival, "spam")
 		n.ok("function", "wait")
@@ -35,16 +37,35 @@ func TestDiscardedInputWarnsUntilDismissed(t *testing.T) {
 
 	n.write("old/a", "spam")
 	n.ok("function", "run", "nightly")
+	n.write("send/a", "spam")
 	if got := warnings("in/a"); got != 1 {
 		t.Errorf("%d functions warn", got)
 	}
 	n.exits(exitOK, "show filter", `"/.past/deleted/in/a"`)
-	n.prints("cat .past/deleted/in/a; find in old -type f", "spam")
+	n.prints("cat .past/deleted/in/a; find in old send -type f", "spam")
+	n.exits(exitOK, "logs sender", `removed "/send/a"`)
 
 	n.ok("function", "dismiss", "filter")
 	if warnings("in/b") != 0 {
 		t.Error("the warning has returned")
 	}
+}
+
+// The script computes the program's name, so the function does not declare the folder that has it.
+func TestCallWaitsForAProgramOfItsScript(t *testing.T) {
+	n := startNode(t, allowRun(t, "bash")...)
+	n.inTerminal("f", `mkdir ~/bin; cp /bin/cat ~/bin/only-here; echo '$(echo only)-here "$1" | sort' >run.sh
+		PATH=~/bin:$PATH wakefs function new f --in /in --failed /failed -- bash run.sh {file}
+		cp -r f $top/mnt/triggers/; wakefs function wait`)
+
+	n.write("in/a", "text")
+	n.eventually("the call waits", func() error {
+		if log := n.ok("function", "logs", "f"); !strings.Contains(log, "again in 1m0s: run bash: it could not start only-here") {
+			return errors.New(log)
+		}
+		return nil
+	})
+	n.prints("cat in/a", "text")
 }
 
 // The kernel says what a script's chmod, chgrp and chown have given to whom.
