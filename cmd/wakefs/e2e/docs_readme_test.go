@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/testkit"
-	"golang.org/x/sys/unix"
 )
 
 const scriptSection = "\n## A script that you have\n"
@@ -32,9 +31,7 @@ type readmeUser struct {
 
 func newReadmeUser(t *testing.T) *readmeUser {
 	t.Helper()
-	if _, err := os.Stat("/dev/fuse"); err != nil {
-		t.Skip("needs /dev/fuse")
-	}
+	testkit.NeedFUSE(t)
 	u := &readmeUser{t: t, dir: t.TempDir(), stop: func() {}}
 	// GO=true makes the build do nothing, and port 0 keeps the node off the machine's own ports.
 	u.env = []string{beWakefs + "=1", "PATH=" + os.Getenv("PATH"), "HOME=" + u.dir, "TERM=dumb",
@@ -94,7 +91,7 @@ func (u *readmeUser) run(block string) {
 		u.stop = func() {}
 		_ = syscall.Kill(-sh.Process.Pid, syscall.SIGINT) // ^C
 		_ = sh.Wait()                                     // make reports the signal
-		if unix.Unmount(u.path("mnt"), unix.MNT_DETACH) == nil {
+		if detach(u.path("mnt")) {
 			t.Errorf("^C left the mount behind:\n%s", &log)
 		}
 	}

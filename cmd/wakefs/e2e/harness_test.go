@@ -119,9 +119,6 @@ type testNode struct {
 // startNode runs `wakefs up` in a fresh directory and waits for "ready".
 func startNode(t *testing.T, flags ...string) *testNode {
 	t.Helper()
-	if _, err := os.Stat("/dev/fuse"); err != nil {
-		t.Skip("there is no /dev/fuse here")
-	}
 	n := newNode(t, flags...)
 	n.start()
 	return n
@@ -149,8 +146,10 @@ func newNode(t *testing.T, flags ...string) *testNode {
 			}
 		}
 		n.kill()
-		t.Logf("a node used %.1f s of CPU", time.Duration(n.cpu.Load()).Seconds())
-		_ = unix.Unmount(n.mnt, unix.MNT_DETACH) // if anything is left there
+		if !t.Skipped() { // the report takes a skipped test's last line for the reason
+			t.Logf("a node used %.1f s of CPU", time.Duration(n.cpu.Load()).Seconds())
+		}
+		detach(n.mnt) // if anything is left there
 		unseal(n.mnt)
 		if err := os.RemoveAll(dir); err != nil {
 			t.Error(err)
@@ -160,6 +159,14 @@ func newNode(t *testing.T, flags ...string) *testNode {
 		}
 	})
 	return n
+}
+
+// detach removes a FUSE mount, even a dead or busy one, and reports whether there was one.
+func detach(dir string) bool {
+	if os.Geteuid() == 0 {
+		return unix.Unmount(dir, unix.MNT_DETACH) == nil
+	}
+	return exec.Command("fusermount3", "-uz", dir).Run() == nil
 }
 
 // start starts the node and waits for "ready".
@@ -183,6 +190,7 @@ func startAll(nodes ...*testNode) {
 // launch starts the process and does not wait for it.
 func (n *testNode) launch() {
 	n.t.Helper()
+	testkit.NeedFUSE(n.t)
 	args := []string{"up", "--data", n.data, "--mount", n.mnt}
 	if n.at != "" {
 		args = []string{"mount", n.at, n.mnt}
