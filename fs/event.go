@@ -278,6 +278,10 @@ type TriggerStats struct {
 
 	Rejected       uint64 // of Done
 	RejectedInARow uint64 // files, since the last success or SetTrigger.Dismiss
+
+	// Lost counts the files that other functions have deleted before a call had handled them, since
+	// SetTrigger.Dismiss. A leader of release 0.9.0 resets it.
+	Lost uint64 `json:",omitempty"`
 }
 
 // TriggerVersion is a retained version, which can be made live again.

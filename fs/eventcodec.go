@@ -280,9 +280,12 @@ func (t *TriggerStats) Append(b []byte) []byte {
 		b = AppendUint(b, t.Dead)
 		b = AppendUint(b, t.Backlog)
 		b = AppendInt(b, t.Due)
-		if t.Rejected != 0 || t.RejectedInARow != 0 {
+		if t.Rejected != 0 || t.RejectedInARow != 0 || t.Lost != 0 {
 			b = AppendUint(b, t.Rejected)
 			b = AppendUint(b, t.RejectedInARow)
+		}
+		if t.Lost != 0 {
+			b = AppendUint(b, t.Lost)
 		}
 		return b
 	})
@@ -301,6 +304,7 @@ func (t *TriggerStats) Decode(d *Decoder) {
 	if len(r.B) > 0 {
 		t.Rejected = r.Uint()
 		t.RejectedInARow = r.Uint()
+		t.Lost = r.Uint()
 	}
 	d.join(&r)
 }

@@ -407,7 +407,7 @@ type SetTrigger struct {
 	Source   Ino
 	Disabled bool
 	Refused  string
-	Dismiss  bool // instead of all that, reset TriggerStats.RejectedInARow
+	Dismiss  bool // instead of all that, reset TriggerStats.RejectedInARow and Lost
 	// File makes Dismiss end the alarm of the file at this path instead. Only the metadata has the
 	// outcomes of files.
 	File string

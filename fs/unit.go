@@ -19,6 +19,8 @@ type Stray struct {
 	Path  string
 	Cause StrayCause
 	Time  int64 // of its arrival, in ns
+
+	Dismissed bool // by a person. Release 0.9.0 ignores that
 }
 
 // StrayNote names the note of a Stray. path is that of the file, or of the folder that it has come
@@ -30,14 +32,18 @@ func (s *Stray) Append(b []byte) []byte {
 	return AppendRecord(b, func(b []byte) []byte {
 		b = AppendBytes(b, s.Path)
 		b = AppendBytes(b, string(s.Cause))
-		return AppendInt(b, s.Time)
+		b = AppendInt(b, s.Time)
+		if s.Dismissed {
+			b = AppendBool(b, s.Dismissed)
+		}
+		return b
 	})
 }
 
 // Decode reads what Append wrote.
 func (s *Stray) Decode(d *Decoder) {
 	r := d.Record()
-	*s = Stray{Path: r.String(), Cause: StrayCause(r.String()), Time: r.Int()}
+	*s = Stray{Path: r.String(), Cause: StrayCause(r.String()), Time: r.Int(), Dismissed: r.Bool()}
 	d.join(&r)
 }
 

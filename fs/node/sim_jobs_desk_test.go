@@ -57,6 +57,7 @@ type desk struct {
 	events  map[string]string // by role
 	letters []*letter
 	serial  int
+	lost    uint64 // the letters that clerk has removed before viewer saw them
 }
 
 var deskRoles = []string{"clerk", "viewer"}
@@ -225,7 +226,8 @@ func (d *desk) arrive(l *letter, roles ...string) {
 	case d.successes("viewer", l) > 0:
 		l.states["viewer"] = fs.FileDone
 	case l.path == "":
-		l.states["viewer"] = fs.FileSkipped
+		l.states["viewer"] = fs.FileMissing
+		d.lost++
 	case l.path == l.sentTo && slices.Contains(roles, "viewer"):
 		d.fatalf("viewer has not seen %s", l.path)
 	case slices.Contains(roles, "viewer") || l.states["viewer"] == "":
@@ -327,14 +329,9 @@ func (d *desk) remove() {
 func (d *desk) runAgain() {
 	var chosen []*letter
 	for _, l := range d.letters {
-		canReturn := l.path == l.sentTo || d.isFree(l.sentTo)
-		if l.path == "" || !l.states["clerk"].NeedsPerson() || !canReturn {
-			continue
+		if l.path != "" && l.states["clerk"].NeedsPerson() && (l.path == l.sentTo || l.isLatest) {
+			chosen = append(chosen, l)
 		}
-		if slices.ContainsFunc(chosen, func(other *letter) bool { return other.sentTo == l.sentTo }) {
-			return // only one of the two could go back
-		}
-		chosen = append(chosen, l)
 	}
 
 	for _, l := range chosen {
@@ -355,9 +352,6 @@ func (d *desk) runAgain() {
 		roles := []string{"clerk"}
 		if l.path != l.sentTo {
 			roles = deskRoles
-			for _, other := range d.letters {
-				other.isLatest = other == l || (other.isLatest && other.sentTo != l.sentTo)
-			}
 		}
 		l.path = l.sentTo
 		d.arrive(l, roles...)

@@ -146,6 +146,10 @@ func (d *desk) askForAlarms() {
 			return err
 		}
 
+		if row := list[slices.IndexFunc(list, func(f admin.Function) bool { return f.Name == "viewer" })]; row.Lost != d.lost {
+			return fmt.Errorf("viewer has lost %d files, and its row says %d", d.lost, row.Lost)
+		}
+
 		row := list[slices.IndexFunc(list, func(f admin.Function) bool { return f.Name == "clerk" })]
 		inConsole := slices.ContainsFunc(activity, func(a admin.Activity) bool { return a.Name == "clerk" && a.NeedsPerson })
 		inStatus := slices.ContainsFunc(status.Attention, func(p admin.Problem) bool { return p.Function == "clerk" })

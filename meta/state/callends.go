@@ -96,7 +96,7 @@ func (t *txn) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
 	if err != nil {
 		return err
 	}
-	n, now, err := t.successorOf(input, e.Path, reason != "")
+	n, now, err := t.successorOf(inv, input, reason != "")
 	if err != nil {
 		return err
 	}
@@ -159,9 +159,13 @@ func (t *txn) inputOf(inv *fs.Invocation, s *stats) (*inode, error) {
 // successorOf returns what a call has made of its input, which may be nil, and its path, or "" if
 // the call has removed it. That is the input, or the file that has replaced it, as with sed -i. A
 // rejected file may also have moved as a copy, if the function does not own it.
-func (t *txn) successorOf(input *inode, sentTo string, rejected bool) (n *inode, now string, err error) {
+func (t *txn) successorOf(inv *fs.Invocation, input *inode, rejected bool) (n *inode, now string, err error) {
+	sentTo := inv.Event.Path
 	if input == nil {
 		return nil, "", nil
+	}
+	if atPath := t.call.inputs[inv.ID]; atPath == input.Ino && len(t.entries) == 0 { // nothing has moved
+		return input, sentTo, nil
 	}
 	if input.Nlink > 0 && !input.hasLinks() && !input.dropped {
 		now, err = t.path(input)

@@ -232,7 +232,8 @@ func (ev *txEvents) arrive(n *inode, before string) error {
 // emitRemoved records that a name is removed, or replaced by another file. Call it before making
 // the change.
 func (ev *txEvents) emitRemoved(dir *inode, name string, n *inode, replaced bool) error {
-	if !ev.wants(fs.EventRemove) {
+	mayCutOff := len(ev.tx.Chain) > 0 && len(ev.triggers.list) > 1 && ev.wants(fs.EventArrive) // see recordLost
+	if !ev.wants(fs.EventRemove) && (!mayCutOff || ev.replay) {
 		return nil
 	}
 	p, err := ev.tree.path(dir)
@@ -281,7 +282,7 @@ func (ev *txEvents) offer(w *subscriber, e *event) error {
 	if ev.undo.undoesCallOf(w.name) { // it would do again what is being undone
 		return orElse(ev.recordWithheld(w, e, verdictUndone), ev.recordWithheldPart(w, e, verdictUndone))
 	}
-	if err := orElse(ev.recordTaken(w, e), ev.offerAsPart(w, e)); err != nil {
+	if err := cmp.Or(ev.recordTaken(w, e), ev.recordLost(w, e), ev.offerAsPart(w, e)); err != nil {
 		return err
 	}
 	if w.foreign && ev.isOwn(w) {

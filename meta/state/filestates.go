@@ -270,7 +270,7 @@ func (o *outcome) describeOutside(to *fs.Outcome, isAside bool) {
 	switch {
 	case to.State != fs.FileRejected:
 	case isAside:
-		to.SentTo = o.sentTo
+		to.SentTo, to.Superseded = o.sentTo, o.marks&markSuperseded != 0
 	default:
 		to.State, to.Cause = fs.FileSkipped, fs.CauseDismissed
 	}
@@ -288,6 +288,9 @@ func (j *judge) judgeStray(f *audited, o *fs.Outcome) error {
 	if ino != 0 {
 		o.State, o.Cause, o.Stray, o.Time = fs.FileMissing, stray.Cause.Cause(), stray, stray.Time
 	}
+	if ino != 0 && stray.Dismissed {
+		o.State, o.Cause = fs.FileSkipped, fs.CauseDismissed
+	}
 	return err
 }
 
@@ -297,7 +300,7 @@ func (j *judge) judgeParts(f *audited, c *candidate, o *fs.Outcome) error {
 		late, err := lateNotes(j.r, f.name, dirOf(c.path))
 		for i := 0; i < len(late) && err == nil; i++ {
 			var ino fs.Ino
-			if _, ino, err = entryAt(j.r, late[i].Path); ino != 0 && !f.excludes(late[i].Path) {
+			if _, ino, err = entryAt(j.r, late[i].Path); ino != 0 && !late[i].Dismissed && !f.excludes(late[i].Path) {
 				o.State, o.Cause, o.Stray = fs.FileMissing, fs.StrayLate.Cause(), &late[i].Stray
 				return nil
 			}

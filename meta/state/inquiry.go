@@ -41,6 +41,9 @@ func (q *inquiry) run(p string) error {
 		if err == nil && o == nil && ino == 0 {
 			o, err = q.outcomeOfSent(f, p)
 		}
+		if err == nil && o != nil && o.IsHead && ino == 0 {
+			err = q.doubtPart(f, p, o)
+		}
 		if err == nil && o != nil {
 			err = q.visit(o)
 		}
@@ -49,6 +52,28 @@ func (q *inquiry) run(p string) error {
 		}
 	}
 	return nil
+}
+
+// doubtPart makes a path without a file unknown, unless the unit that is done has had this part. A
+// call needs each mate that has its own name, and any other part must have moved with the unit.
+func (q *inquiry) doubtPart(f *audited, p string, o *fs.Outcome) error {
+	if o.State != fs.FileDone {
+		return nil
+	}
+	from, err := q.formerHead(f, p)
+	if err != nil || (from != p && slices.ContainsFunc(f.needs, func(n need) bool { return f.matePath(n, from) == p })) {
+		return err
+	}
+
+	to := o.Path
+	if !f.hasFolders {
+		from, to = dirOf(from), dirOf(to)
+	}
+	_, moved, err := entryAt(q.r, to+strings.TrimPrefix(p, from))
+	if moved == 0 || o.Gone {
+		o.State, o.Cause = fs.FileUnknown, fs.CauseAbsent
+	}
+	return err
 }
 
 // outcomeAt returns the outcome of the file at a path, or nil.
@@ -253,15 +278,38 @@ func (q *inquiry) nextStop(at stop) (next stop, removed bool, err error) {
 
 // pathOf returns the present path of the file of a stop, or "".
 func (q *inquiry) pathOf(at stop) (string, error) {
-	if _, ino, err := entryAt(q.r, at.path); err != nil || ino == at.ino {
+	name, ino, err := entryAt(q.r, at.path)
+	if err != nil || ino == at.ino {
 		return at.path, err
 	}
 
 	n, err := getInode(q.r, at.ino)
+	if unlessNotFound(err) != nil {
+		return "", err
+	}
 	if err != nil || n.Nlink == 0 {
-		return "", unlessNotFound(err)
+		return q.pathOfEdited(at.path, ino)
+	}
+
+	// If two names have had their own records, the file has not moved from one to the other.
+	list, err := getOutcomes(q.r, n.Ino)
+	isOtherName := slices.ContainsFunc(list, func(o outcome) bool {
+		now := list.of(o.ledger, n, nameIn{n.Parent, n.Name}.link())
+		return o.link == name.link() && now != nil && now.link != o.link
+	})
+	if err != nil || isOtherName {
+		return "", err
 	}
 	return Path(q.r, n.Ino)
+}
+
+// pathOfEdited returns a path if its inode, which may be 0, has inherited a rejection, and else "".
+func (q *inquiry) pathOfEdited(p string, ino fs.Ino) (string, error) {
+	list, err := getOutcomes(q.r, ino)
+	if !slices.ContainsFunc(list, func(o outcome) bool { return o.verdict == verdictRejected && o.covers == 0 }) {
+		return "", err
+	}
+	return p, err
 }
 
 // outcomeOnTrail returns the outcome of a file that has no state at a present path, or nil.
@@ -297,13 +345,17 @@ func (q *inquiry) outcomeOnTrail(f *audited, t *trail) (*fs.Outcome, error) {
 func (q *inquiry) describeSent(f *audited, x *sent, o *fs.Outcome) error {
 	end := &x.end
 	list, err := getOutcomes(q.r, x.nowIno)
-	if i := slices.IndexFunc(list, func(o outcome) bool { return o.ledger == f.id && o.call == end.call }); i >= 0 {
+	if i := slices.IndexFunc(list, func(o outcome) bool { return o.ledger == f.id && o.call == end.call }); i >= 0 && end.call != 0 {
 		end = &list[i]
 	}
 
 	end.describeCall(o)
 	end.describe(o)
-	if end.verdict == verdictMissed {
+	switch {
+	case end.verdict != verdictMissed:
+	case end.marks&markTaken != 0:
+		o.State, o.Cause = fs.FileMissing, fs.CauseTaken
+	default:
 		o.State, o.Cause = fs.FileSkipped, fs.CauseRemoved
 	}
 	return err

@@ -177,7 +177,7 @@ func (q *txQueue) renewLedger(old, tr *fs.Trigger) error {
 		if err := q.dropSent(s.id); err != nil {
 			return err
 		}
-		s.RejectedInARow = 0
+		s.RejectedInARow, s.Lost = 0, 0
 		q.openLedger(s)
 	}
 	if isFirst || hasGap || (hasOtherRules && regroups(old, tr)) {
@@ -252,6 +252,7 @@ func (q *txQueue) handOverLedger(from, to *fs.Trigger) error {
 	next.Done += s.Done
 	next.Failed += s.Failed
 	next.Rejected += s.Rejected
+	next.Lost += s.Lost
 	next.RejectedInARow = s.RejectedInARow
 	s.ledger = ledger{} // so that it does not end with the former name
 	return nil

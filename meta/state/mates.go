@@ -197,7 +197,11 @@ func (ev *txEvents) offerToHeads(w *subscriber, n need, e *event, isHead bool) e
 
 		isLone := len(heads) == 0 && len(values) > 0 && !isHead
 		if isLone && !w.isTemporary(e.path) && !w.excludes(below(dir, values[0])) {
-			ev.noteStray(w, below(dir, n.fill(values[0], values[0])), e.path, fs.StrayLoneMate)
+			mate := below(dir, n.fill(values[0], values[0]))
+			ev.noteStray(w, mate, e.path, fs.StrayLoneMate)
+			if err := ev.queue.forgetSent(w.name, mate); err != nil {
+				return err
+			}
 		}
 		movedTogether := (e.moved != nil || e.via != nil) && dir == dirOf(e.path)
 		for _, head := range heads {

@@ -94,6 +94,34 @@ func (ev *txEvents) recordTaken(w *subscriber, e *event) error {
 	})
 }
 
+// recordLost counts a file that another function deletes before a call has handled it. No file is left
+// to carry the alarm.
+func (ev *txEvents) recordLost(w *subscriber, e *event) error {
+	isDeletion := e.typ == fs.EventRemove && !e.replaced && e.n.IsRegular() && !e.n.made && e.n.Nlink == 0
+	if !isDeletion || len(ev.tx.Chain) == 0 || ev.isOwn(w) || !w.matches(fs.EventArrive, e.path) {
+		return nil
+	}
+	if _, successor, err := entryAt(ev.v, e.path); successor != 0 || err != nil { // it has its own arrival
+		return err
+	}
+	if seen, err := ev.seenBy(w, e); seen == nil || err != nil {
+		return err
+	}
+
+	s, err := ev.queue.ledgerFor(w.name)
+	if err != nil || s == nil {
+		return err
+	}
+	last, err := ev.queue.outcomeAt(s, e.n, e.path)
+	if err != nil || last.coversContent(e.n) || (last == nil && !s.accountsFor(e.n)) {
+		return err
+	}
+
+	s.Lost++
+	end := outcome{verdict: verdictMissed, time: ev.tx.Time / int64(time.Second), marks: markTaken}
+	return ev.queue.noteSent(s, e.path, sent{event: ev.c.NextInvocation - 1, ino: e.n.Ino, end: end, removed: true})
+}
+
 // outcomeBeforeMove returns the entry for the name that one of several hard links has left, or nil.
 func (ev *txEvents) outcomeBeforeMove(s *stats, e *event) (*outcome, error) {
 	if !e.n.hasLinks() {
@@ -128,7 +156,7 @@ func (ev *txEvents) skipHandled(w *subscriber, e *event) (handled bool, err erro
 		*o = list[at]
 		o.aside, o.marks = 0, o.marks&^markTaken
 	})
-	return true, orElse(err, ev.queue.noteSent(s, e.path, sent{event: ev.c.NextInvocation, ino: e.n.Ino, end: list[at]}))
+	return true, orElse(err, ev.queue.noteSent(s, e.path, sent{event: ev.c.NextInvocation - 1, ino: e.n.Ino, end: list[at]}))
 }
 
 // isSuccessWith reports whether a call that still counts has accepted the present content of n.
@@ -169,7 +197,7 @@ func (t *txn) dismiss(trigger, file string) error {
 	switch {
 	case !t.revised():
 	case file == "":
-		s.RejectedInARow = 0
+		s.RejectedInARow, s.Lost = 0, 0
 	case w != nil:
 		return t.dismissFile(w, s, file)
 	}
@@ -183,9 +211,9 @@ func (t *txn) dismissFile(w *subscriber, s *stats, p string) error {
 	}
 
 	selected := w.selects(n, p)
-	err = t.events.dropStray(w, p)
+	err = t.events.dismissStray(w, p)
 	if err == nil && selected && w.needsFolder {
-		err = t.events.dropLate(w, dirOf(p))
+		err = t.events.eachLate(w, dirOf(p), t.events.dismissStray)
 	}
 	if err != nil {
 		return err

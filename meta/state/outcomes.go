@@ -62,6 +62,7 @@ const (
 	markTaken                          // it was another function that has left the file aside
 	markWroteNothing                   // the call has changed no file
 	markHalfWritten                    // see fs.Ack.HalfWritten
+	markSuperseded                     // a later file at the path that it has left has had its turn
 )
 
 // A pathHash tells one name or folder from the few others that a file has had. It is never 0.

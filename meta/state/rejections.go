@@ -62,10 +62,11 @@ func auditedFunction(r kv.Reader, trigger string) (*audited, error) {
 }
 
 // WayBack returns the renames that put a rejected file, with the other parts of its unit, where it
-// was sent. It returns none if that is not known, or if the unit would not arrive there as a whole.
+// was sent, and the removal of the file with its reason. It returns none if that place is not known,
+// if a later file has been sent there, or if the unit would not arrive there as a whole.
 func WayBack(r kv.Reader, o *fs.Outcome) (ops []fs.Op, err error) {
 	f, err := auditedFunction(r, o.Trigger)
-	if err != nil || f == nil || o.SentTo == "" || !f.selects(&inode{Attr: o.Attr}, o.SentTo) {
+	if err != nil || f == nil || o.SentTo == "" || o.Superseded || !f.selects(&inode{Attr: o.Attr}, o.SentTo) {
 		return nil, wrapErr("files", o.Path, err)
 	}
 
@@ -94,5 +95,24 @@ func WayBack(r kv.Reader, o *fs.Outcome) (ops []fs.Op, err error) {
 			ops = append(ops, &fs.Rename{Parent: from.dir, Name: from.name, NewParent: to.dir, NewName: to.name, NoReplace: true})
 		}
 	}
-	return ops, nil
+
+	removal, err := reasonRemoval(r, moves[0][0], o.Call)
+	return append(ops, removal...), wrapErr("files", o.Path, err)
+}
+
+// reasonEnding is that of wake.Job.Failed.
+const reasonEnding = ".error.txt"
+
+// reasonRemoval removes the file with the reason of a rejection, if its call has written that.
+func reasonRemoval(r kv.Reader, rejected string, call fs.InvocationID) ([]fs.Op, error) {
+	at, ino, err := entryAt(r, rejected+reasonEnding)
+	if err != nil || ino == 0 {
+		return nil, err
+	}
+
+	made, err := GetProvenance(r, ino)
+	if err != nil || made.Origin.Invocation != call {
+		return nil, err
+	}
+	return []fs.Op{&fs.Unlink{Parent: at.dir, Name: at.name}}, nil
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"crypto/sha256"
+	"slices"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -73,6 +74,10 @@ func (q *txQueue) noteSent(s *stats, p string, x sent) error {
 		return err
 	}
 
+	if err := q.supersede(s, last, &x); err != nil {
+		return err
+	}
+
 	x.series, x.slot = s.series, s.sent%sentRing
 	s.sent++
 	key, slot := keySent(s.id, p), key1(key1(nil, tagSent, s.id), 1, x.slot)
@@ -82,6 +87,31 @@ func (q *txQueue) noteSent(s *stats, p string, x sent) error {
 	q.v.Set(slot, key)
 	q.v.Set(key, x.append(nil))
 	return nil
+}
+
+// supersede marks the file that a call has taken from a path, when the arrival of a later file there
+// ends. Running the earlier file again would put its results over the later ones. last may be nil.
+func (q *txQueue) supersede(s *stats, last, next *sent) error {
+	hasLeft := last != nil && last.end.call != 0 && (last.removed || last.now != "")
+	if !hasLeft || next.ino == last.nowIno || next.ino == 0 {
+		return nil
+	}
+
+	list, err := getOutcomes(q.v, last.nowIno)
+	if i := slices.IndexFunc(list, func(o outcome) bool { return o.ledger == s.id && o.call == last.end.call }); i >= 0 {
+		list[i].marks |= markSuperseded
+		q.putOutcomes(last.nowIno, list)
+	}
+	return err
+}
+
+// forgetSent deletes the record of a mate's path at which a new delivery begins.
+func (q *txQueue) forgetSent(trigger, p string) error {
+	s, err := q.ledgerFor(trigger)
+	if s != nil {
+		q.v.Delete(keySent(s.id, p))
+	}
+	return err
 }
 
 // evictSent deletes the record that has a slot, unless its path has got another since.

@@ -100,7 +100,7 @@ func (ev *txEvents) noteLate(w *subscriber, p string) error {
 		}
 
 		late, err := lateNotes(ev.v, w.name, dir)
-		if len(late) < maxLate {
+		if countOpen(late) < maxLate {
 			ev.noteStray(w, p, p, fs.StrayLate)
 		}
 		return err
@@ -108,7 +108,7 @@ func (ev *txEvents) noteLate(w *subscriber, p string) error {
 	return nil
 }
 
-// maxLate bounds the notes about the late files of one folder.
+// maxLate bounds the notes about the late files of one folder, other than dismissed ones.
 const maxLate = 100
 
 // A strayNote is a stray with the key of its note.
@@ -127,7 +127,7 @@ func lateNotes(r kv.Reader, trigger, dir string) (list []strayNote, err error) {
 		if note.Cause == fs.StrayLate {
 			list = append(list, note)
 		}
-		return len(list) < maxLate, err
+		return len(list) < maxLate || countOpen(list) < maxLate, err
 	}
 
 	own := NoteKey(fs.StrayNote(trigger, dir))
@@ -138,11 +138,32 @@ func lateNotes(r kv.Reader, trigger, dir string) (list []strayNote, err error) {
 	return list, err
 }
 
-// dropLate deletes the notes about the late files below a folder.
-func (ev *txEvents) dropLate(w *subscriber, dir string) error {
+func countOpen(notes []strayNote) (n int) {
+	for i := range notes {
+		if !notes[i].Dismissed {
+			n++
+		}
+	}
+	return n
+}
+
+// eachLate calls change with the key of each note about a late file below a folder.
+func (ev *txEvents) eachLate(w *subscriber, dir string, change func(w *subscriber, key string) error) error {
 	late, err := lateNotes(ev.v, w.name, dir)
 	for i := 0; i < len(late) && err == nil; i++ {
-		err = ev.dropStray(w, late[i].key)
+		err = change(w, late[i].key)
+	}
+	return err
+}
+
+// dismissStray marks a note, if there is one. It stays, since no call has seen its file.
+func (ev *txEvents) dismissStray(w *subscriber, key string) error {
+	var stray fs.Stray
+	note := NoteKey(fs.StrayNote(w.name, key))
+	found, err := load(ev.v, note, stray.Decode)
+	if found && err == nil {
+		stray.Dismissed = true
+		ev.v.Set(note, stray.Append(nil))
 	}
 	return err
 }

@@ -121,7 +121,9 @@ func TestRejectionLastsInItsFolder(t *testing.T) {
 	w.deliver("/out/a")
 	w.wantStates("f", "/out/a:rejected(bad)")
 	w.deliver("/out/new")
-	w.do(w.moveOp("/out/new", "/out/a"), w.moveOp("/out/a", "/out/b"))
+	w.do(w.moveOp("/out/new", "/out/a"))
+	w.wantSent("/in/a", "f /out/a:rejected(bad)")
+	w.do(w.moveOp("/out/a", "/out/b"))
 	w.wantStates("f", "/out/b:rejected(bad)")
 
 	w.place("/shelf", fs.ModeDir)
@@ -266,7 +268,11 @@ func TestLateFileMakesItsMarkerMissing(t *testing.T) {
 	w.wantStates("f", "/in/r/done:missing(late) /in/r/1:missing(late)")
 
 	w.dismiss("/in/r/done")
-	w.wantStates("f", "/in/r/done:done")
+	w.wantStates("f", "/in/r/done:done /in/r/1:skipped(dismissed)")
+
+	w.deliver("/in/r/done")
+	w.handleAll()
+	w.wantSent("/in/r/1", "f /in/r/done:done")
 }
 
 func TestOtherUnitsMakeFilesUnknown(t *testing.T) {
@@ -369,4 +375,75 @@ func TestFolderIsListedInSteps(t *testing.T) {
 			t.Errorf("steps of %d give %q", step, got)
 		}
 	}
+}
+
+func TestLaterDeliverySupersedesARejectedFile(t *testing.T) {
+	w := withOutcomes(t)
+	w.deliver("/in/a", "/in/dismissed")
+	w.finish("bad", w.moveOp("/in/a", "/out/a"))
+	w.finish("bad", w.moveOp("/in/dismissed", "/out/dismissed"))
+	w.dismiss("/out/dismissed")
+	w.deliver("/in/a")
+	w.finish("", w.removeOp("/in/a"))
+
+	w.must(OutcomesOf(w.v, "f", func(o *fs.Outcome) error {
+		ops, err := WayBack(w.v, o)
+		if ops != nil {
+			t.Errorf("%s would go back", o.Path)
+		}
+		return err
+	}))
+	for _, call := range []fs.InvocationID{1, 2} {
+		record, err := RecordOfCall(w.v, call)
+		w.must(err)
+		w.do(&fs.Undo{Record: record.Num})
+		w.do(&fs.Undo{Record: record.Num, Again: true})
+	}
+	w.wantStates("f", "/in/a:skipped(undone) /in/dismissed:skipped(undone)")
+}
+
+func TestFileThatAnotherFunctionDeletesIsCounted(t *testing.T) {
+	w := withOutcomes(t)
+	w.put(fs.Trigger{Name: "caller", On: arrivalsAt("/elsewhere/*")})
+	w.deliver("/in/done", "/in/lost", "/in/rewritten", "/in/withdrawn")
+	w.finish("")
+
+	w.call(append([]fs.Op{w.removeOp("/in/done"), w.removeOp("/in/lost"), w.removeOp("/in/rewritten")},
+		w.newFile(w.resolve("/in"), "rewritten")...)...)
+	w.do(w.removeOp("/in/withdrawn"))
+	w.drop()
+	if lost := w.statsOf("f").Lost; lost != 1 {
+		t.Errorf("%d files are lost", lost)
+	}
+	w.wantSent("/in/lost", "f /in/lost:missing(taken) gone")
+
+	w.dismiss("")
+	if lost := w.statsOf("f").Lost; lost != 0 {
+		t.Errorf("%d files are lost after a dismissal", lost)
+	}
+}
+
+func TestNoPathBorrowsAnothersSuccess(t *testing.T) {
+	w := withOutcomes(t)
+	w.deliver("/in/bad")
+	w.finish("bad")
+	w.link("/in/bad", "/in/good")
+	w.finish("")
+	w.do(w.removeOp("/in/bad"))
+	w.wantSent("/in/bad", "f /in/bad:rejected(bad) gone")
+
+	w = withUnits(t, "/in/*/")
+	w.place("/out", fs.ModeDir)
+	w.deliver("/in/r/a")
+	w.finish("", w.moveOp("/in/r", "/out/r"))
+	w.wantSent("/in/r/a", "f /out/r:done")
+	w.wantSent("/in/r/b", "f /out/r:unknown(absent)")
+
+	w = withUnits(t, "/in/*.1", "{stem}.2")
+	w.deliver("/in/a.2", "/in/a.1")
+	w.finish("", w.removeOp("/in/a.1"), w.removeOp("/in/a.2"))
+	w.wantSent("/in/a.2", "f /in/a.1:done gone")
+	w.deliver("/in/a.2")
+	w.do(w.removeOp("/in/a.2"))
+	w.wantSent("/in/a.2", "")
 }

@@ -58,7 +58,7 @@ func (u *txUndo) queueAgain(h *Hold, op *fs.Undo, r *fs.OpResult) error {
 		if hasLetters {
 			id, err = u.replaceLetter(h.Letters+fs.InvocationID(i), slices.Contains(op.Skip, c.ID))
 		} else {
-			id, err = u.queueAnew(trigger, c.Event, !op.Replay, c.ID+1)
+			id, err = u.queueUnlessOver(trigger, &c, !op.Replay)
 		}
 		if err != nil {
 			return err
@@ -73,6 +73,19 @@ func (u *txUndo) queueAgain(h *Hold, op *fs.Undo, r *fs.OpResult) error {
 	h.Requeued = true
 	u.putHold(h, 1)
 	return nil
+}
+
+// queueUnlessOver queues the event of a call anew, unless a person has dismissed its file, or a later
+// delivery or call has superseded it.
+func (u *txUndo) queueUnlessOver(trigger string, c *Call, asJob bool) (fs.InvocationID, error) {
+	list, err := getOutcomes(u.v, c.Event.Ino)
+	isOver := slices.ContainsFunc(list, func(o outcome) bool {
+		return o.call == c.ID && o.marks&(markDismissed|markSuperseded) != 0
+	})
+	if err != nil || (isOver && u.revised()) {
+		return 0, err
+	}
+	return u.queueAnew(trigger, c.Event, asJob, c.ID+1)
 }
 
 // replaceLetter queues the event of a dead letter anew, unless skip is set, and drops the letter. A

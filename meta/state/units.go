@@ -133,7 +133,7 @@ func (ev *txEvents) noteSuccess(inv *fs.Invocation, done uint64) error {
 		return nil
 	}
 
-	if err := ev.dropLate(w, dirOf(p)); err != nil {
+	if err := ev.eachLate(w, dirOf(p), ev.dropStray); err != nil {
 		return err
 	}
 	return ev.noteHandled(w, dirOf(p), 0, done)

@@ -98,6 +98,8 @@ func wordsFor(o *admin.Outcome, own bool) outcomeWords {
 		w.Label, w.Lead = "result", "Written by"
 	case o.Unfinished || o.Cause == fs.CauseUnfinished:
 		w.Note, w.Advice = causeNotes[fs.CauseUnfinished], "Upload it again."
+	case o.Superseded:
+		w.Advice = "A later file was sent under its name. If that replaces this one, delete this one."
 	case o.State == fs.FileRejected && o.Outside:
 		w.Advice = "Upload a corrected file to the folder that this one came from, and delete this one. " +
 			"A new version in this folder is not processed."
@@ -139,10 +141,13 @@ func (r *request) describe(from *admin.Outcome, own bool) fileOutcome {
 	o := fileOutcome{
 		Path: from.ExactPath(), Function: from.Function, Own: own, State: from.State, Time: from.Time.UTC(),
 		Call: from.Invocation, outcomeWords: wordsFor(from, own), Reason: from.Reason,
-		CanRun: !from.Unfinished && (!from.Outside || from.SentTo != ""),
+		CanRun: !from.Unfinished && !from.Superseded && (!from.Outside || from.SentTo != ""),
 	}
 	if own {
 		o.Error = r.user.withoutHidden(from.Error)
+	}
+	if own && o.Reason == fs.NotProcessed {
+		o.Reason = "it could not be processed; the function's log has the error"
 	}
 
 	inFolder := func(p string) string { return strings.TrimPrefix(p, strings.TrimSuffix(path.Dir(from.Path), "/")+"/") }

@@ -70,6 +70,9 @@ func (r *jobRun) moveUnit(parts []string, folder, reason string) error {
 		return err
 	}
 
+	if err := r.mirrorFolders(path.Dir(parts[0]), folder); err != nil {
+		return fmt.Errorf("cannot make the folder for %q in %s: %w", parts[0], folder, err)
+	}
 	if reason != "" { // first, while its sources are in place
 		name := filenames.Numbered(targets[len(parts)], n)
 		if err := r.c.WriteFileFrom(name, []byte(reason+"\n"), r.withUnit(r.namedSources())...); err != nil {
@@ -88,6 +91,36 @@ func (r *jobRun) moveUnit(parts []string, folder, reason string) error {
 	}
 	r.c.Logf("moved %q to %q%s", parts[0], filenames.Numbered(targets[0], n), others)
 	return nil
+}
+
+// mirrorFolders makes the missing counterparts of a subfolder, and of those above it, in another
+// folder. A sender's own folder stays hers: others do not see the names, and she can delete her files.
+func (r *jobRun) mirrorFolders(dir, folder string) error {
+	if dir == r.home() || !isWithin(dir, r.home()) {
+		return nil
+	}
+	target := path.Join(folder, strings.TrimPrefix(dir, r.home()))
+	if r.c.Exists(target) {
+		return nil
+	}
+
+	if err := r.mirrorFolders(path.Dir(dir), folder); err != nil {
+		return err
+	}
+	if err := r.c.MkdirAll(target); err != nil {
+		return err
+	}
+
+	const othersList, othersWrite = 0o005, 0o022
+	source, err := r.c.Lstat(dir)
+	if err != nil {
+		return err
+	}
+	made, err := r.c.Lstat(target)
+	if err != nil || (source.Mode()&othersList == othersList && (source.Mode()|made.Mode())&othersWrite != 0) {
+		return err // a public folder that several users may change stays so
+	}
+	return r.c.Inherit(target, dir)
 }
 
 // guardedMover is an optional Host interface.

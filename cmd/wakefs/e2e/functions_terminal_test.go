@@ -264,3 +264,20 @@ func TestFlagsOfAHotFolder(t *testing.T) {
 	n.soonPrints("find in out -type f | sort", "in/c\nin/done/a\nin/failed/b\nin/failed/b.error.txt\nout/a\n")
 	n.shows("function dead", "/in/c", "--with left")
 }
+
+func TestFailedFolderKeepsASubfolderPrivate(t *testing.T) {
+	n := startNode(t, allowRun(t, "bash")...)
+	n.inTerminal("f", `echo 'grep -q good "$1" || test -e "$2/pardon"' >run.sh
+		wakefs function new f --in /in --out /out --flat --failed /failed -- bash run.sh {file} {out}
+		sed -i 's|^//wake:failures|&\n//wake:attempts 1|' f/f.go; wakefs function install ./f --yes`)
+	n.must(os.MkdirAll(n.path("in/ada"), 0o700))
+	n.write("in/ada/order", "bad")
+
+	n.exits(exitAttention, "wait --file /in/ada/order", "f  rejected", "/failed/ada/order")
+	n.soonPrints("stat -c %a failed/ada; ls failed/ada", "700\norder\norder.error.txt\n")
+
+	n.write("out/pardon", "")
+	n.exits(exitOK, "run f --state rejected", "moved back")
+	n.exits(exitOK, "wait --file /in/ada/order")
+	n.soonPrints("find in failed -type f", "in/ada/order\n")
+}

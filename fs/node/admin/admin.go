@@ -131,6 +131,9 @@ type (
 		// RejectedInARow counts the files since its last success, or since `function dismiss`. It is
 		// 0 while none of the last three is still rejected.
 		RejectedInARow uint64 `json:"rejected_in_a_row,omitempty"`
+		// Lost counts the files that other functions have deleted before its calls, since `function
+		// dismiss`.
+		Lost uint64 `json:"lost,omitempty"`
 		// Unselected counts the events that were dropped because no rule of the live version selects
 		// their files, under this leader.
 		Unselected uint64 `json:"unselected,omitempty"`

@@ -76,6 +76,8 @@ type Outcome struct {
 
 	// SentTo is the path from which its call has moved a rejected file out of the rules.
 	SentTo string `json:"sent_to,omitempty"`
+	// Superseded says that a later file has since been sent to that path.
+	Superseded bool `json:"superseded,omitempty"`
 	// Late is a file that has come after the call for this marker.
 	Late string `json:"late,omitempty"`
 	// Wait says why its event is not running. Only a request for one name sets it.
@@ -90,7 +92,8 @@ type Outcome struct {
 func OutcomeOf(from *fs.Outcome) Outcome {
 	o := Outcome{
 		Path: from.Path, Folder: from.Attr.IsDir(), Function: from.Trigger, State: from.State, Cause: from.Cause,
-		Reason: from.Reason, Outside: from.Outside, SentTo: from.SentTo, Head: from.IsHead, Gone: from.Gone,
+		Reason: from.Reason, Outside: from.Outside, SentTo: from.SentTo, Superseded: from.Superseded,
+		Head: from.IsHead, Gone: from.Gone,
 	}
 	if from.Stray != nil && !from.Outside {
 		o.Late = from.Stray.Path

@@ -97,7 +97,7 @@ func (in *incident) report(p wake.Problem, now time.Time) {
 // it, and when they get worse, a problem of another kind begins.
 var growing = []string{
 	"function-fails", "function-waits", "lost", "unreadable", "metadata-damaged", "disk-corrupts", "certificate-expires",
-	"quota-low",
+	"quota-low", "function-loses",
 }
 
 // seeGrowth reports whether a problem has grown since its last report, and the pause is over.

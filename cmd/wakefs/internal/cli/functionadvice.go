@@ -27,6 +27,7 @@ var causeTexts = map[fs.StateCause]string{
 	fs.CauseChanged:     "it has changed since its last call",
 	fs.CauseUnfinished:  "its writer broke off, so it has not arrived",
 	fs.CauseTaken:       "another function moved it away before its call",
+	fs.CauseAbsent:      "the unit is done, but no file has this path, so its call may not have had this part",
 	fs.CauseHalfWritten: "its call got a half-written file, such as the log of a program that was killed",
 
 	fs.StrayLoneMate.Cause():  "the file that needs it has not arrived",
@@ -40,6 +41,10 @@ func reasonOf(o *admin.Outcome) string {
 	switch {
 	case o.Late != "":
 		return readable(o.Late) + " came after its call"
+	case o.Cause == fs.CauseTaken && o.Gone:
+		return "another function deleted it before its call"
+	case o.State == fs.FileRejected && o.Reason == fs.NotProcessed:
+		return "it could not be processed; its call has the error"
 	case o.Cause == fs.CauseDismissed && o.Reason != "":
 		return "it was dismissed after its rejection: " + readable(o.Reason)
 	case o.Cause != "":
@@ -86,7 +91,9 @@ func nextStep(o *admin.Outcome) string {
 	case o.State == fs.FileWaiting:
 	case o.Cause == fs.CauseHalfWritten, o.Gone && o.State == fs.FileRejected:
 		return itsCall
-	case o.Gone:
+	case o.Gone, o.Cause == fs.CauseAbsent:
+	case o.Superseded:
+		return "a later file was sent to its first path, so no run takes this one; delete it, dismiss it, or move it back; " + itsCall
 	case o.State == fs.FileRejected && o.Outside:
 		return "send a corrected file to its first folder, and delete this one; " + itsCall
 	case o.State == fs.FileRejected:

@@ -24,8 +24,9 @@ Without files, end the warning that a function has rejected its last three files
 rejected, and three further rejections in a row warn again. The warning also ends when a file
 succeeds, or when none of the three is still rejected.
 
-That also ends the warning that a command removes its files and leaves nothing of them in wakefs.
-That one does not return until the function is deployed again.`,
+That also ends the warning that other functions delete files before their calls, and the warning
+that a command removes its files and leaves nothing of them in wakefs. The latter does not return
+until the function is deployed again.`,
 		Example: "  wakefs function dismiss csv2json mnt/inbox/broken.csv\n  wakefs function dismiss csv2json",
 		Args:    args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -55,9 +56,9 @@ func dismissFile(ctx context.Context, out io.Writer, function, file string) erro
 
 	name := readable(was.ExactPath())
 	switch {
-	case was.Gone && was.State != fs.FileFailed:
-		fmt.Fprintf(out, "%s has been deleted, and needs no attention\n", name)
-	case was.State.NeedsPerson() || was.State == fs.FileUnknown || was.Cause == fs.CauseHalfWritten:
+	case (was.Gone && was.State != fs.FileFailed) || was.Cause == fs.CauseAbsent:
+		fmt.Fprintf(out, "%s is not there, and has no alarm of its own\n", readable(at.path))
+	case was.State.NeedsPerson() || was.State == fs.FileWaiting || was.State == fs.FileUnknown || was.Cause == fs.CauseHalfWritten:
 		fmt.Fprintf(out, "dismissed %s, which was %s\n", name, was.State)
 	default:
 		fmt.Fprintf(out, "%s is %s, and needs no attention\n", name, was.State)

@@ -11,8 +11,8 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// A function such as deliver keeps a queue of its own, so the call for a file is done before the
-// work is. Whatever reports such a call must also say what holds the function up.
+// A function such as send keeps a queue of its own, so the call for a file is done before the work
+// is. Whatever reports such a call must also say what holds the function up.
 
 // holdupsOf returns the problems of a function, and the server for which it waits.
 func holdupsOf(f *admin.Function) (texts []string) {
@@ -40,6 +40,11 @@ func printTrouble(out io.Writer, f *admin.Function) {
 	}
 	if f.Outage != "" {
 		fmt.Fprintf(out, "\n%s\n", outageText(f))
+	}
+	if f.Lost > 0 {
+		fmt.Fprintf(out, "\n%s: other functions deleted %s before its calls, so let it watch a folder in which they leave\n"+
+			"its files. `wakefs log` and the trash have the names. To end this warning: %s\n",
+			readable(f.Name), plural(int(f.Lost), "file", "files"), commandLine("function", "dismiss", f.Name))
 	}
 	printStrays(out, f)
 }

@@ -63,7 +63,9 @@ func printRunByState(out io.Writer, r *admin.RunReport, q *admin.StateRunRequest
 			verb, plural(int(r.MovedBack), "file", "files"))
 	}
 	if r.Left > 0 {
-		fmt.Fprintf(out, "%s out: outside the rules, unfinished, or with no free way back; see `%s`\n",
+		fmt.Fprintf(out, "%s out; see `%s`\n"+
+			"A file must be whole and within the rules. A file that was put aside needs its former folder, and must be the\n"+
+			"last that was sent to its path.\n",
 			plural(int(r.Left), "file is left", "files are left"), readable(commandLine("function", "why", r.FirstLeft)))
 	}
 	if changed := r.Matched - r.Queued; changed > 0 && !q.DryRun {

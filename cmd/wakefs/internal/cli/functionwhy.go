@@ -215,7 +215,7 @@ func (i *inquiry) relate(out *outcome, o *admin.Outcome) {
 	case out.Path != "" && !o.Gone:
 		first += "; it is now at " + readable(o.ExactPath())
 	}
-	if o.Gone && o.Cause != fs.CauseRemoved {
+	if o.Gone && o.Cause == "" {
 		first += "; it has been deleted"
 	}
 

@@ -333,6 +333,8 @@ func (u *undoCommand) advice(r *admin.UndoReport) []string {
 			plural(r.Running, "running call", "running calls")),
 		when(r.Live && !q.Redo && !none, "This version is still live: correct the script, or run `wakefs function disable %s`.",
 			readable(q.Trigger)),
+		when(q.Again && !q.DryRun && r.Queued < r.Undone, "A file does not run again if it is gone or dismissed, or if a later "+
+			"file or call has followed it; `wakefs function why FILE` shows its state."),
 		when(q.Trigger != "" && r.Undone > 0 && !q.Again && !q.Redo && !q.DryRun,
 			"Their files are not handled again. To give them to another version, repeat this command with --again."),
 	}

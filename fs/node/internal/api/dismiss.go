@@ -43,7 +43,7 @@ func (h *fileHandlers) dismissFile(ctx context.Context, q admin.DismissRequest) 
 	case first == nil:
 		return admin.Outcome{}, fs.Errorf("dismiss", fs.KindNotFound, p,
 			"%s has no record of a file at this path; see `%s`", q.Trigger, admin.CommandLine("function", "files", q.Trigger))
-	case first.State == fs.FileWaiting:
+	case first.State == fs.FileWaiting && first.Stray == nil:
 		return admin.Outcome{}, fs.Errorf("dismiss", fs.KindInvalid, p,
 			"the file still waits for its call; see `%s`", admin.CommandLine("function", "why", p))
 	}
@@ -59,10 +59,10 @@ func (h *fileHandlers) dismissFile(ctx context.Context, q admin.DismissRequest) 
 }
 
 func isDismissable(o *fs.Outcome) bool {
-	if o.Gone {
+	if o.Gone || o.Cause == fs.CauseAbsent {
 		return o.State == fs.FileFailed
 	}
-	return o.State.NeedsPerson() || o.State == fs.FileUnknown || o.Cause == fs.CauseHalfWritten
+	return o.State.NeedsPerson() || (o.State == fs.FileWaiting && o.Stray != nil) || o.State == fs.FileUnknown || o.Cause == fs.CauseHalfWritten
 }
 
 func (h *fileHandlers) endAlarm(ctx context.Context, o *fs.Outcome) error {

@@ -46,7 +46,7 @@ func (l *live) complete(o *fs.Outcome) bool {
 	switch {
 	case !getsNoEvent && l.isAhead(&triggers.PassEntry{Path: o.Path, Attr: &o.Attr}):
 		*o = fs.Outcome{Trigger: o.Trigger, Path: o.Path, Attr: o.Attr, State: fs.FileWaiting, Cause: fs.CausePass, IsHead: o.IsHead}
-	case !isStray:
+	case !isStray || o.Stray.Dismissed:
 	case !concerns(&l.trigger, o.Stray) || (o.Stray.Cause == fs.StrayTemporary && isYoung(o.Stray, l.now)):
 		o.State = ""
 	case isYoung(o.Stray, l.now):

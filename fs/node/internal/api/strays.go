@@ -64,7 +64,7 @@ func (h *triggerHandlers) straysOf(ctx context.Context, t *fs.Trigger) (found []
 			return nil, fs.E("list", fs.KindCorrupt, name, d.Err)
 		}
 
-		if isYoung(&s, h.clock()) || len(found) > maxStrays {
+		if s.Dismissed || isYoung(&s, h.clock()) || len(found) > maxStrays {
 			continue
 		}
 

@@ -119,7 +119,7 @@ func (h *triggerHandlers) rowOf(ctx context.Context, t *fs.Trigger) admin.Functi
 		Name: t.Name, Version: t.Version, State: functionState(t), Refused: triggers.Refusal(t), Owner: t.Owner.UID,
 		Deployed: time.Unix(0, t.Deployed), Missing: triggers.IsMissing(t),
 		Queued: t.Stats.Queued, Done: t.Stats.Done, Failed: t.Stats.Failed, Dead: t.Stats.Dead, Backlog: t.Stats.Backlog,
-		Rejected: t.Stats.Rejected,
+		Rejected: t.Stats.Rejected, Lost: t.Stats.Lost,
 	}
 	if t.Deployed != 0 {
 		r.DeployedAt = r.Deployed

@@ -124,6 +124,11 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 			"to see why, or to dismiss this, run", "function", "files", f.Name)
 	}
 
+	if f.Lost > 0 {
+		add(admin.WarningFunctionLoses, "has lost "+count(f.Lost, "file", "files")+" that other functions deleted before their calls",
+			"let it watch a folder in which they leave its files; to end this warning, run", "function", "dismiss", f.Name)
+	}
+
 	if f.Refused != "" {
 		add(admin.WarningFunctionRefused, "has a script that was refused", "to see why, run", "function", "show", f.Name)
 	}
