@@ -51,11 +51,12 @@ func auditedFunctions(r kv.Reader, keep func(*fs.Trigger) bool) (list []audited,
 		}
 		f := audited{subscriber: subscriberOf(tr), ledger: s.ledger}
 		if f.hasUnits {
-			notes, err := Strays(r, tr.Name, 1)
-			if err != nil {
+			if err := scanNotesFrom(r, fs.StrayNote(tr.Name, ""), func(_, _ []byte) (bool, error) {
+				f.hasStrays = true
+				return false, nil
+			}); err != nil {
 				return nil, err
 			}
-			f.hasStrays = len(notes) > 0
 		}
 		list = append(list, f)
 	}
@@ -281,6 +282,10 @@ func (j *judge) judgeStray(f *audited, o *fs.Outcome) error {
 	stray := new(fs.Stray)
 	found, err := load(j.r, NoteKey(fs.StrayNote(f.name, o.Path)), stray.Decode)
 	if err != nil || !found {
+		return err
+	}
+
+	if holds, err := f.isStillStray(j.r, stray); err != nil || !holds {
 		return err
 	}
 

@@ -302,9 +302,12 @@ func eachLink(r kv.Reader, n *inode, visit func(nameIn) error) error {
 // update applies the end of a further arrival.
 func (o *outcome) update(next *outcome) {
 	covers := max(o.covers, next.covers)
+	isRefused := o.verdict == verdictDropped || o.verdict == verdictRejected
 	switch {
 	case o.verdict == verdictOpen || o.verdict == verdictMissed:
 		*o = *next
+	case isRefused && next.call != 0 && next.covers < o.covers:
+		// A postponed event for an older version has ended after that of the newer one.
 	case next.verdict == verdictOwn: // a function's change to its input does not hide its verdict
 		o.time = next.time
 	case next.verdict == verdictUndone:

@@ -551,3 +551,12 @@ func TestRedoIsTheFunctionsOwnChange(t *testing.T) {
 		w.wantStates("f", "/in/a:done")
 	}
 }
+
+// A batch can postpone the event of an older version beyond the end of a newer one.
+func TestOlderVersionDoesNotHideADrop(t *testing.T) {
+	w := withOutcomes(t)
+	w.deliver("/in/a", "/in/a")
+	w.do(&fs.Requeue{IDs: []fs.InvocationID{w.waiting()[1].ID}, Drop: true, Skip: fs.SkipByPerson})
+	w.finish("")
+	w.wantStates("f", "/in/a:skipped(dropped)")
+}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -202,7 +203,62 @@ func Strays(r kv.Reader, trigger string, limit int) (map[string][]byte, error) {
 		notes[string(k[1:])] = bytes.Clone(v)
 		return len(notes) < limit, nil
 	})
+	if err == nil && len(notes) > 0 {
+		err = dropJoined(r, trigger, notes)
+	}
 	return notes, wrapErr("strays", trigger, err)
+}
+
+// dropJoined takes those mates out of a trigger's notes that are no longer alone.
+func dropJoined(r kv.Reader, trigger string, notes map[string][]byte) error {
+	list, err := Triggers(r)
+	at := slices.IndexFunc(list, func(t fs.Trigger) bool { return t.Name == trigger })
+	if err != nil || at < 0 {
+		return err
+	}
+
+	w := subscriberOf(&list[at])
+	for name, note := range notes {
+		var stray fs.Stray
+		if err := parse(NoteKey(name), note, stray.Decode); err != nil {
+			return err
+		}
+		holds, err := w.isStillStray(r, &stray)
+		if err != nil {
+			return err
+		}
+		if !holds {
+			delete(notes, name)
+		}
+	}
+	return nil
+}
+
+// isStillStray is false for a lone mate whose head is there. The note outlasts that arrival if the
+// function had other rules then, or was being renamed.
+func (w *subscriber) isStillStray(r kv.Reader, s *fs.Stray) (bool, error) {
+	if s.Cause != fs.StrayLoneMate {
+		return true, nil
+	}
+
+	for _, dir := range w.headFoldersAbove(s.Path) {
+		_, folder, err := entryAt(r, dir)
+		if err != nil {
+			return false, err
+		}
+
+		for _, n := range w.needs {
+			values := n.valuesIn(strings.TrimPrefix(s.Path[len(dir):], "/"))
+			names, err := filesBeginning(r, folder, w.beginningsOf(n, values))
+			if err != nil || slices.ContainsFunc(names, func(name string) bool {
+				head := below(dir, name)
+				return w.matches(fs.EventReady, head) && Within(s.Path, w.matePath(n, head))
+			}) {
+				return false, err
+			}
+		}
+	}
+	return true, nil
 }
 
 // scanNotesFrom scans the notes whose names begin with prefix, which ends in a slash.

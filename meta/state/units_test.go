@@ -233,3 +233,17 @@ func TestRemovalStartsNoWork(t *testing.T) {
 		t.Fatalf("the clean-up has queued %s", got)
 	}
 }
+
+func TestMateIsNotLoneIfItsHeadCameUnderOtherRules(t *testing.T) {
+	w := withUnits(t, "/in/*.a", "{stem}.b")
+	w.deliver("/in/x.b", "/in/y.b")
+	list, err := Triggers(w.v)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	w.put(fs.Trigger{Name: "f"})
+	w.deliver("/in/x.a")
+	w.put(list[0])
+	w.wantStrays("lone-mate /in/y.b")
+}
