@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
@@ -55,7 +56,7 @@ func (d *Dispatcher) execute(c *activeCall, prog *script.Program, a admission) (
 		x.history.FilesGone = retry.DependsOnFiles(end, policy, x.history) && d.gone(c.ctx, x.call)
 		decision := retry.Decide(end, policy, x.history)
 		lacksProgram := end.Kind == run.EndPostponed && end.Failure.Unfit
-		if lacksProgram && d.noteLack(lack{x.trigger.Name, x.entry.NodeID}) {
+		if lacksProgram && d.noteLack(lack{x.trigger.Name, cmp.Or(x.entry.NodeID, d.o.ID)}) {
 			decision.Delay = 0
 		}
 		if back, ended := d.apply(x, end, &decision); ended {

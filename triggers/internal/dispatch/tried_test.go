@@ -77,11 +77,17 @@ func TestCallsGoToTheNodeWithTheirProgram(t *testing.T) {
 }
 
 func TestCallWaitsUntilItsProgramIsInstalled(t *testing.T) {
+	t.Run("one node", func(t *testing.T) { waitsForInstallation(t, "a") })
+	t.Run("three nodes", func(t *testing.T) { waitsForInstallation(t, "b", "b", "c") })
+}
+
+func waitsForInstallation(t *testing.T, installer string, others ...string) {
 	var installedOn atomic.Value
 	onStage(t, lacking(&installedOn), func(t *testing.T, s *stage) {
 		s.install("a", "bash")
-		s.join("b", "bash")
-		s.join("c", "bash")
+		for _, node := range others {
+			s.join(node, "bash")
+		}
 		s.function("f", "//wake:allow run bash", "//wake:attempts 1")
 
 		s.arrive("f", 1)
@@ -90,7 +96,7 @@ func TestCallWaitsUntilItsProgramIsInstalled(t *testing.T) {
 			t.Errorf("%+v after %d runs, want a wait with one run in a minute", got, len(s.runs("f")))
 		}
 
-		installedOn.Store("b")
+		installedOn.Store(installer)
 		time.Sleep(4 * time.Minute)
 		if got := s.stats("f"); got.Done != 1 {
 			t.Errorf("%+v after the installation", got)
