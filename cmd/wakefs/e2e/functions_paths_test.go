@@ -85,6 +85,31 @@ func TestScriptSetsTheAccessOfItsResult(t *testing.T) {
 	}
 }
 
+func TestScriptClosesTheFileThatItMoves(t *testing.T) {
+	testkit.NeedRoot(t) // to give files away
+	n := startNode(t, allowRun(t, "bash")...)
+	n.inTerminal("f", `echo 'r=$2/${1##*/}; mv $1 $r; chgrp 4321 $r; chmod 640 $r' >run.sh
+		wakefs function new f --in /in --out /out -- bash run.sh {file} {out}
+		cp -r f $top/mnt/triggers/; wakefs function wait; cd $top/mnt; mkdir in new
+		for mode in 644 660; do echo x >new/$mode; chmod $mode new/$mode; done
+		mv new/* in; wakefs function wait`)
+
+	n.prints("cd out; stat -c '%n %a %g' *", "644 640 4321\n660 640 0\n")
+}
+
+func TestDeploymentFollowsAChangedLink(t *testing.T) {
+	n := startNode(t, allowRun(t, "bash")...)
+	n.inTerminal("f", `mkdir -p $top/mnt/{in,out/{old,new,more}} later; ln -s $top/mnt/out/old current
+		echo 'cp $1 current/; cp $1 later/' >run.sh
+		wakefs function new f --in /in --out /out -- bash run.sh {file}
+		wakefs function install ./f --yes
+		ln -sfn $top/mnt/out/new current; rmdir later; ln -s $top/mnt/out/more later
+		wakefs function install ./f --yes
+		echo x >$top/mnt/in/a; wakefs function wait`)
+
+	n.prints("find out -type f | sort", "out/more/a\nout/new/a\n")
+}
+
 func TestScriptThatTakesOneFileAtEachRun(t *testing.T) {
 	n := startNode(t, allowRun(t, "bash")...)
 	n.inTerminal("f", `echo 'for x in /in/*; do mv $x /out; break; done' >run.sh

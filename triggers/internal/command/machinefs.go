@@ -8,6 +8,7 @@ import (
 	"path"
 	"runtime"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -62,6 +63,7 @@ type machineHandle struct {
 type refusedWrite struct {
 	path     string
 	isNeeded bool
+	isLog    bool // SQLite has tried to create the log of a database in WAL mode
 }
 
 // serve starts to answer on a connection. fail ends the program with an error.
@@ -303,14 +305,21 @@ func (m *machineFS) StatFs(<-chan struct{}, *fuse.InHeader, *fuse.StatfsOut) fus
 func (m *machineFS) refuse(id uint64, name string, isNeeded bool) fuse.Status {
 	f := m.files[id]
 	below := path.Join(f.below, name)
-	r := refusedWrite{path.Join(m.trees[f.tree].path, below), isNeeded && !isDispensable(below)}
+	r := refusedWrite{path.Join(m.trees[f.tree].path, below), isNeeded && !isDispensable(below), false}
+	if database, ok := strings.CutSuffix(below, "-wal"); ok && name != "" && !isDispensable(database) {
+		r.isLog = m.has(f.tree, database) && !m.has(f.tree, below)
+	}
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.refused) < maxMissed || (r.isNeeded && len(m.refused) < 2*maxMissed) {
+	if len(m.refused) < maxMissed || ((r.isNeeded || r.isLog) && len(m.refused) < 2*maxMissed) {
 		m.refused = append(m.refused, r)
 	}
 	return fuse.EROFS
+}
+
+func (m *machineFS) has(tree int, below string) bool {
+	return m.use(machineFile{tree: tree, below: below}, func(int) error { return nil }).Ok()
 }
 
 // takeRefused returns the first writes that were refused since its last call.

@@ -58,8 +58,12 @@ func isDispensable(p string) bool {
 // checkRefused is given the writes that the machine's paths have refused.
 func (v *view) checkRefused(refused []refusedWrite) error {
 	for _, r := range refused {
-		if r.isNeeded && !withinAny(r.path, v.typed.Without) {
+		switch {
+		case withinAny(r.path, v.typed.Without):
+		case r.isNeeded:
 			return errWritesMachine(r.path)
+		case r.isLog && v.typed.InPlace: // a function of release 0.9.0 may rely on a library's fallback
+			return errIdleDatabase(r.path)
 		}
 		v.noteRefused(r.path)
 	}

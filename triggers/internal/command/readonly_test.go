@@ -47,6 +47,30 @@ func TestRefusedWriteIsNotLostAsOnAMachine(t *testing.T) {
 	}
 }
 
+// SQLite reads a database in WAL mode only if it finds or can create the log.
+func TestDatabaseWithoutItsLogFailsAsOnAMachine(t *testing.T) {
+	t.Parallel()
+	dir := machineDir(t)
+	for _, name := range []string{"idle", "busy", "busy-wal"} {
+		replaceFile(t, dir+"/"+name, "")
+	}
+	w := newWorld(t, nil, dir)
+	w.call.Version = "f@1"
+
+	for _, tt := range []struct {
+		opens string
+		fails bool
+	}{{"idle-wal", true}, {"busy-wal", false}, {"none-wal", false}} {
+		spec := w.commandLine(`layout "terminal"`, "set +e; exec 2>/dev/null; true <>$D/"+tt.opens+"; true")
+		spec.Env, spec.NodePaths = []string{"D=" + dir}, []string{dir}
+
+		_, _, err := w.run(spec)
+		if (err != nil) != tt.fails || (err != nil && !strings.Contains(err.Error(), "idle?immutable=1")) {
+			t.Errorf("%s: %v", tt.opens, err)
+		}
+	}
+}
+
 // The node reads these files for the program, and must not lend it its own rights or paths.
 func TestWatchedPathIsReadAsOnAMachine(t *testing.T) {
 	t.Parallel()

@@ -118,6 +118,13 @@ func errWritesMachine(p string) error {
 		p, toWriteInWakefs, flagValue(p))
 }
 
+func errIdleDatabase(log string) error {
+	database := strings.TrimSuffix(log, "-wal")
+	return permanentf("SQLite cannot read %q, which is in WAL mode and has no log, since the paths of the machine are "+
+		"read-only; run `PRAGMA journal_mode=DELETE` on it once, or if nothing writes it, open it as %q. "+
+		"If a library does that by itself, use --without %s", database, "file:"+database+"?immutable=1", flagValue(log))
+}
+
 func errWritesVarTmp(p string) error {
 	return permanentf("it writes %q, but cannot write in a folder that leads to other files of the terminal; "+
 		"let it use /tmp, or for what is to last, the folder of its script", p)

@@ -89,6 +89,7 @@ type node struct {
 	derived     bool        // see findLoss
 	isAppended  bool        // the program has opened it with O_APPEND
 	chosen      wake.Change // its mode and owner, as a command line has set them
+	unchosen    fs.FileMode // its permissions before that
 	withheld    fs.FileMode // see noteMode
 	pending     wake.Change // applied at the last close, since a read-only file may still be written
 }

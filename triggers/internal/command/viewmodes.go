@@ -48,6 +48,9 @@ func (v *view) noteChosen(n *node, in *fuse.SetAttrIn) {
 	if mode, ok := in.GetMode(); ok {
 		perm := fs.FileMode(mode).Perm()
 		v.noteMode(n, perm)
+		if n.chosen.Mode == nil {
+			n.unchosen = n.attr.Mode.Perm()
+		}
 		// mv gives its copy the mode that it has already, while it is open.
 		if v.typed.Names != "" || perm != n.attr.Mode.Perm() || n.opens == 0 {
 			n.chosen.Mode = &perm
@@ -108,12 +111,32 @@ func (v *view) applyChosen(n *node, isResult bool) error {
 	}
 
 	isWhole, err := host.SetAccess(p, sources, change)
+	if !isWhole && err == nil && !isResult && n.chosen.Mode != nil {
+		isWhole, err = v.setOwnersBeforeMode(host, n, change)
+	}
 	if !isWhole {
 		record(&v.misses.access, p)
 	} else if v.typed.realHome != "" && os.Geteuid() != 0 && (change.UID != nil || change.GID != nil) {
 		record(&v.misses.asRoot, p)
 	}
 	return err
+}
+
+// setOwnersBeforeMode is for an existing file that the program has also closed. Those who could read
+// that file before gain nothing by its new owner or group.
+func (v *view) setOwnersBeforeMode(host accessSetter, n *node, owners wake.Change) (isWhole bool, err error) {
+	p := n.path()
+	a, err := v.call.Host.Stat(p, false)
+	closed := a.Mode &^ fs.ModeType
+	if err != nil || n.unchosen&^closed == 0 {
+		return false, err
+	}
+
+	if err := v.call.Host.SetAttr(p, wake.Change{Mode: new(closed | n.unchosen)}); err != nil {
+		return false, err
+	}
+	isWhole, err = host.SetAccess(p, []string{p}, owners)
+	return isWhole, errors.Join(err, v.call.Host.SetAttr(p, wake.Change{Mode: &closed}))
 }
 
 // recallMode notes the mode of an earlier result that the program overwrites, if it was its choice.

@@ -31,6 +31,7 @@ func refreshWrapped(log io.Writer, function string) error {
 	}
 
 	scripts, data := origin.Changed()
+	scripts = append(scripts, origin.Redirected()...) // an old link is as wrong as an old script
 	changed := slices.Concat(scripts, data)
 	others, err := origin.AddedOrRemoved()
 	if err != nil && len(changed) == 0 {

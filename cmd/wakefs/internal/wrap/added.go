@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/triggers/terminal"
 )
 
@@ -30,6 +31,45 @@ func (o *Origin) AddedOrRemoved() (names []string, err error) {
 		}
 	}
 	return names, nil
+}
+
+// Redirected returns the local paths that lead to another folder of wakefs than at first, or that
+// have begun or ceased to lead there.
+func (o *Origin) Redirected() (names []string) {
+	if o.Format == 0 {
+		return nil
+	}
+
+	links := map[string]string{}
+	if now, _ := o.present(); now != nil { // AddedOrRemoved reports the error
+		links = now.links()
+	}
+	table, _ := mountpoint.ReadTable() // without it, nothing counts as mounted
+	isMounted := !slices.ContainsFunc(o.Mounts, func(dir string) bool { return table[dir] == "" })
+	for local := range o.Links {
+		links[local] = o.Links[local]
+		if isMounted && exists(local) {
+			links[local], _ = table.Locate(local)
+		}
+	}
+
+	for _, local := range slices.Sorted(maps.Keys(links)) {
+		if links[local] != o.Links[local] {
+			names = append(names, strings.TrimPrefix(local, o.Dir+"/"))
+		}
+	}
+	return names
+}
+
+// links returns Origin.Links. Mount points are left out, because they come and go.
+func (f *Function) links() map[string]string {
+	links := map[string]string{}
+	for _, v := range f.volumes {
+		if !v.Spells && !slices.Contains(f.mounts, v.Path) {
+			links[v.Path] = v.Folder
+		}
+	}
+	return links
 }
 
 // present returns the function as it would be written now. It returns nil if the user has kept

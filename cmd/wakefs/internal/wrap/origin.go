@@ -27,6 +27,7 @@ type Origin struct {
 	Sources  map[string]string // the checksum of each local file that was copied
 	Copies   map[string]string // the names of those that are files of the folder
 	Mounts   []string          // of wakefs, at that time
+	Links    map[string]string // the folder of wakefs to which each local path has led
 	Named    []string          // the local paths that the user has named
 	Listings map[string]string // a checksum of the names in each directory with Sources
 
@@ -61,6 +62,7 @@ func (f *Function) writeOrigin() (err error) {
 	for name, local := range f.origins {
 		o.Copies[local] = name
 	}
+	o.Links = f.links()
 	o.Named, o.Listings = f.named, listingsOf(f.sources)
 	if o.Dir, err = os.Getwd(); err != nil {
 		return err

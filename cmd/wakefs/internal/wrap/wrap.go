@@ -89,8 +89,9 @@ type Function struct {
 
 	name    string
 	asked   Options
-	sources map[string]string        // see Origin
-	mounts  []string                 // likewise
+	sources map[string]string // see Origin
+	mounts  []string          // likewise
+	volumes []wake.Volume
 	named   []string                 // local paths that the user has named
 	origins map[string]string        // the local path of each name that was added
 	modes   map[string]iofs.FileMode // of the copies
@@ -112,7 +113,6 @@ type builder struct {
 	home     string   // the user's home folder, or ""
 
 	table         mountpoint.Table
-	volumes       []wake.Volume
 	sharedDir     string // the folder of wakefs that the current folder is, or ""
 	usesSharedDir bool   // the command names something in it
 
