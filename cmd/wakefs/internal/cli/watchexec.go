@@ -71,6 +71,9 @@ func (w *watcher) exec(ctx context.Context, e *triggers.WatchEvent, a *watchAnsw
 		w.say("the command of --exec failed for %s during an outage: %v; that uses no attempt", about, err)
 		return 0, fs.Sleep(ctx, watchRetry)
 	}
+	if syscall.WaitStatus(failure).Signal() == syscall.SIGTERM {
+		err = fmt.Errorf(`%w; if the script kills itself with trap 'kill 0' EXIT, write trap 'trap "" TERM; kill 0' EXIT`, err)
+	}
 	return w.useAttempt(ctx, e, a, fmt.Errorf("the command of --exec failed for %s: %w", about, err))
 }
 
