@@ -230,6 +230,9 @@ func TestFileIsTakenBack(t *testing.T) {
 			}
 
 			takeBack(p)
+			if how == "deleted" {
+				p.work()
+			}
 			p.add("a", "right")
 			p.work()
 			p.want(fmt.Sprintf("%s after %d steps", how, steps), "a=right")
@@ -237,6 +240,36 @@ func TestFileIsTakenBack(t *testing.T) {
 				t.Errorf("%s after %d steps: it has rejected %v", how, steps, p.Host.Rejected)
 			}
 		}
+	}
+}
+
+func TestReplacedFileIsNotDeleted(t *testing.T) {
+	p := newPartner(t)
+	p.add("a", "replaced in its archive")
+	p.add("a", "archived")
+	p.add("a", "wrong")
+	p.remove("a")
+	p.waiting[1].Event.Type = wake.Arrive // its file is still in the archive
+
+	p.work()
+	p.want("all that nobody has deleted", "a=replaced in its archive", "a=archived")
+}
+
+func TestEarlierQueueDoesNotReplaceANewerVersion(t *testing.T) {
+	p := newPartner(t)
+	file := State + "/held/" + hashOf("a")
+	p.Write(file, "stale")
+	if err := p.SetXattr(file, nameAttr, []byte("a")); err != nil {
+		t.Fatal(err)
+	}
+	p.add("a", "fresh")
+	p.work()
+
+	p.send(wake.Arrive, State+"/bell")
+	p.work()
+	p.want("after the bell", "a=fresh")
+	if len(p.Host.OwnProblems) > 0 {
+		t.Errorf("the problems are %q", p.Host.OwnProblems)
 	}
 }
 

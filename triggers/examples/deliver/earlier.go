@@ -86,6 +86,9 @@ func (c *call) earlierDeliveries(names []string) (list []delivery, err error) {
 		}
 		seen[hash] = true
 
+		if err := c.skipOvertaken(hash); err != nil {
+			return nil, err
+		}
 		d, err := c.oldestEarlier(hash)
 		switch {
 		case err != nil:
@@ -147,7 +150,36 @@ func (c *call) adopt() (bool, error) {
 	return err == nil, err
 }
 
-// removeEarlier removes the copy of a version that was delivered.
+// noteOvertaken records that the partner has a newer version of a name than a queue that is not
+// adopted.
+func (c *call) noteOvertaken(name string) error {
+	d, err := c.oldestEarlier(hashOf(name))
+	if err != nil || d.Copy == "" {
+		return err
+	}
+	return c.WriteFile(State+"/overtaken/"+hashOf(name), []byte(partnerID()))
+}
+
+// skipOvertaken removes the versions of a name that would replace a newer one at the partner.
+func (c *call) skipOvertaken(hash string) error {
+	mark := State + "/overtaken/" + hash
+	partner, err := c.ReadFile(mark)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+
+	for err == nil && string(partner) == partnerID() {
+		var d delivery
+		if d, err = c.oldestEarlier(hash); err != nil || d.Copy == "" {
+			break
+		}
+		c.Logf("skipped an old version of %q, since the server has got a newer one", d.Name)
+		err = c.removeEarlier(d)
+	}
+	return errors.Join(err, c.Remove(mark))
+}
+
+// removeEarlier removes the copy of a version that was delivered or skipped.
 func (c *call) removeEarlier(d delivery) error {
 	if err := errors.Join(c.RemoveAll(d.Copy), c.RemoveAll(noteOf(d))); err != nil {
 		return err
@@ -160,14 +192,20 @@ func (c *call) removeEarlier(d delivery) error {
 	return c.RemoveAll(folder)
 }
 
-// reportOnEarlier returns a line for a queue that is not adopted.
+// reportOnEarlier returns a line for a queue that is not empty. No other report knows its files.
 func (c *call) reportOnEarlier() ([]string, error) {
 	all, err := c.earlierHashes(earlierPlaces)
 	if err != nil || len(all) == 0 {
 		return nil, err
 	}
-	if isAdopted, err := c.adopt(); isAdopted || err != nil {
+	isAdopted, err := c.adopt()
+	if err != nil {
 		return nil, err
+	}
+	if isAdopted {
+		d, err := c.oldestEarlier(all[0])
+		return []string{fmt.Sprintf("files that an earlier version of deliver has queued, such as %q, count as done "+
+			"although the server does not have them yet; they are tried at each scheduled run", d.Name)}, err
 	}
 
 	return []string{fmt.Sprintf("an earlier version of deliver has left undelivered files in %s, which may be for "+

@@ -41,7 +41,9 @@ func isScheduledRun(e wake.Event) bool { return e.Type == wake.Every || isBell(e
 // release.
 func (c *call) formLines() error {
 	var own []delivery
-	for i, e := range c.events {
+	isKept := map[string]bool{} // a deletion does not reach behind a version that was moved away
+	for i := len(c.events) - 1; i >= 0; i-- {
+		e := c.events[i]
 		if isScheduledRun(e) {
 			if e.Time.After(c.scheduled) {
 				c.scheduled = e.Time
@@ -49,12 +51,15 @@ func (c *call) formLines() error {
 			continue
 		}
 
-		d, err := c.describe(delivery{Name: nameOf(e), Copy: copyOf(e), event: i, isGone: e.Type == wake.Remove})
+		isKept[e.Path] = isKept[e.Path] || e.Type != wake.Remove
+		d, err := c.describe(delivery{Name: nameOf(e), Copy: copyOf(e), event: i, isGone: !isKept[e.Path]})
 		if err != nil {
 			return err
 		}
 		own = append(own, d)
 	}
+	slices.Reverse(own)
+
 	earlier, err := c.earlierDeliveries(namesOf(own))
 	if err != nil {
 		return err

@@ -65,7 +65,7 @@ func (c *call) delivered(d delivery) error {
 	if isEarlier(d) {
 		return c.removeEarlier(d)
 	}
-	return c.writeNote(d, note{IsDelivered: true})
+	return errors.Join(c.noteOvertaken(d.Name), c.writeNote(d, note{IsDelivered: true}))
 }
 
 // hold records why the server has not taken a file.

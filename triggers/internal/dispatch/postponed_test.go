@@ -29,7 +29,7 @@ func TestPostponedEvents(t *testing.T) {
 
 	onStage(t, play, func(t *testing.T, s *stage) {
 		s.deploy("f", "//wake:on ready /in/*\n//wake:batch 10 1s\n"+handle)
-		for _, name := range []string{"done", "deleted", "moved", "rewritten"} {
+		for _, name := range []string{"done", "deleted", "moved", "rewritten", "archived"} {
 			s.write("/in/"+name, "1")
 		}
 		time.Sleep(time.Minute)
@@ -37,16 +37,23 @@ func TestPostponedEvents(t *testing.T) {
 		s.remove("/in/deleted")
 		s.move("/in/moved", "/moved")
 		s.write("/in/rewritten", "2")
+		s.write("/newer", "2")
+		s.move("/newer", "/in/archived")
 		time.Sleep(time.Minute)
-		if paths, _ := s.waitingFor("f"); len(paths) != 4 || s.stats("f").Done != 1 {
+		s.move("/in/archived", "/archived")
+		if paths, _ := s.waitingFor("f"); len(paths) != 6 || s.stats("f").Done != 1 {
 			t.Errorf("%q wait, with the counts %+v", paths, s.stats("f"))
 		}
 
 		time.Sleep(time.Hour)
 		mu.Lock()
 		defer mu.Unlock()
-		want := []string{"remove /in/deleted", "arrive /in/moved", "arrive /in/rewritten", "arrive /in/rewritten"}
-		if stats := s.stats("f"); !slices.Equal(resumed, want) || stats.Done != 5 || stats.Failed != 0 {
+		slices.Sort(resumed)
+		want := []string{
+			"arrive /in/archived", "arrive /in/archived", "arrive /in/moved", "arrive /in/rewritten", "arrive /in/rewritten",
+			"remove /in/deleted",
+		}
+		if stats := s.stats("f"); !slices.Equal(resumed, want) || stats.Done != 7 || stats.Failed != 0 {
 			t.Errorf("it has resumed %q, with the counts %+v", resumed, stats)
 		}
 	})
