@@ -46,8 +46,8 @@ const (
 
 	CauseChanged    StateCause = "changed"    // missing or unknown: since its last call
 	CauseUnfinished StateCause = "unfinished" // missing: its writer has broken off
-	CauseTaken      StateCause = "taken"      // missing: another function moved or deleted it before its call
-	CauseAbsent     StateCause = "absent"     // unknown: the unit is done, but has no part with this path
+	CauseTaken      StateCause = "taken"      // missing: another function took it before its call
+	CauseAbsent     StateCause = "absent"     // unknown: the unit is done without this part
 
 	CauseHalfWritten StateCause = "half-written" // done: its call got an unfinished file
 )
@@ -80,7 +80,8 @@ type Outcome struct {
 	// Superseded says that a later file has since been sent to that path.
 	Superseded bool
 
-	// Stray is the note that makes the file missing or dismissed, or nil. For a marker, it is that of a late file.
+	// Stray is the note that makes the file missing or dismissed, or nil. For a marker, it is that
+	// of a late file.
 	Stray *Stray
 
 	// These relate the outcome to a path that was asked about.

@@ -17,9 +17,10 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// Two functions watch a desk, each under ready or arrive. "clerk" books, rejects, moves or removes a
-// file, as the first word of its content says. "viewer" only reads. A person sends files and deals
-// with them, and after each step every reader is asked about every file (sim_readers_test.go).
+// Two functions watch a desk, each under ready or arrive. "clerk" books, rejects, moves or removes
+// a file, as the first word of its content says. "viewer" only reads. A person sends files and
+// deals with them, and after each step every reader is asked about every file
+// (sim_readers_test.go).
 
 const (
 	deskIn    = "/desk/in"
@@ -127,7 +128,8 @@ func (d *desk) move(from, to string) {
 	d.do("moving "+from+" to "+to, func(p *process) error { return rename(p.ctx, p.files, from, to) })
 }
 
-// successes returns how often a function has succeeded with a letter, by what its calls have written.
+// successes returns how often a function has succeeded with a letter, by what its calls have
+// written.
 func (d *desk) successes(role string, l *letter) (n int) {
 	d.do("reading a receipt", func(p *process) error {
 		text, err := readFile(p.ctx, p.files, receipt(role, l.content, path.Base(l.sentTo)))

@@ -82,7 +82,8 @@ func (d *desk) askAbout(l *letter, p string, related bool) {
 	got := make(map[string]fs.FileState)
 	q := admin.FolderRequest{Folder: []byte(path.Dir(p)), Names: [][]byte{[]byte(path.Base(p))}, Related: related}
 	var found []admin.Outcome
-	d.until("the calls for "+p+" end", func() error { // `function files` does not list a deleted file that waits
+	// `function files` does not list a deleted file that waits.
+	d.until("the calls for "+p+" end", func() error {
 		found = d.askFolder(q).Files
 		if l.path == "" && slices.ContainsFunc(found, func(o admin.Outcome) bool { return o.State == fs.FileWaiting }) {
 			return fmt.Errorf("the outcomes are %+v", found)
@@ -125,8 +126,8 @@ func (d *desk) askForNeedyFiles() {
 	}
 }
 
-// askForAlarms asks the list, the status and the console's overview. The dead letter of a deleted file
-// ends a moment after the file.
+// askForAlarms asks the list, the status and the console's overview. The dead letter of a deleted
+// file ends a moment after the file.
 func (d *desk) askForAlarms() {
 	failed, rejected := uint64(0), 0
 	for _, l := range d.letters {

@@ -137,8 +137,8 @@ func (t *txn) outcomeOfCall(op *fs.Ack, inv *fs.Invocation, n *inode, reason str
 	return o
 }
 
-// inputOf returns the file that the call for an arrival has seen, or nil. If that is not the event's
-// own file, it records this as missed.
+// inputOf returns the file that the call for an arrival has seen, or nil. If that is not the
+// event's own file, it records this as missed.
 func (t *txn) inputOf(inv *fs.Invocation, s *stats) (*inode, error) {
 	own, err := t.queue.fileOf(&inv.Event)
 	atPath, known := t.call.inputs[inv.ID]
@@ -164,8 +164,8 @@ func (t *txn) successorOf(inv *fs.Invocation, input *inode, rejected bool) (n *i
 	if input == nil {
 		return nil, "", nil
 	}
-	if atPath := t.call.inputs[inv.ID]; atPath == input.Ino && len(t.entries) == 0 { // nothing has moved
-		return input, sentTo, nil
+	if atPath := t.call.inputs[inv.ID]; atPath == input.Ino && len(t.entries) == 0 {
+		return input, sentTo, nil // nothing has moved
 	}
 	if input.Nlink > 0 && !input.hasLinks() && !input.dropped {
 		now, err = t.path(input)

@@ -232,7 +232,8 @@ func (ev *txEvents) arrive(n *inode, before string) error {
 // emitRemoved records that a name is removed, or replaced by another file. Call it before making
 // the change.
 func (ev *txEvents) emitRemoved(dir *inode, name string, n *inode, replaced bool) error {
-	mayCutOff := len(ev.tx.Chain) > 0 && len(ev.triggers.list) > 1 && ev.wants(fs.EventArrive) // see recordLost
+	// recordLost needs the removals by other functions.
+	mayCutOff := len(ev.tx.Chain) > 0 && len(ev.triggers.list) > 1 && ev.wants(fs.EventArrive)
 	if !ev.wants(fs.EventRemove) && (!mayCutOff || ev.replay) {
 		return nil
 	}

@@ -9,7 +9,8 @@ import (
 )
 
 // This file decides the state of one name of a file at one function. Every command and page gets it
-// from here; filewalk.go, folderwalk.go and inquiry.go find the files. The first row that fits decides:
+// from here; filewalk.go, folderwalk.go and inquiry.go find the files. The first row that fits
+// decides:
 //
 //	waiting                  an arrival is queued, or the expansion of a folder above it
 //	failed                   it has a dead letter, and no later call has handled its content
@@ -175,8 +176,8 @@ func (j *judge) eventsOf(n *inode, path string) (kept []fs.Invocation, err error
 	return kept, nil
 }
 
-// arrivals returns a function's oldest pending arrival among some events, and its newest dead letter.
-// Either may be nil.
+// arrivals returns a function's oldest pending arrival among some events, and its newest dead
+// letter. Either may be nil.
 func arrivals(events []fs.Invocation, trigger string) (pending, letter *fs.Invocation) {
 	for i := range events {
 		switch inv := &events[i]; {

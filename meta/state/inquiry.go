@@ -103,8 +103,8 @@ func (q *inquiry) outcomeAt(f *audited, p string) (*fs.Outcome, error) {
 	return nil, nil
 }
 
-// outcomeOfHead returns that of the nearest head of which a path is a part, or nil. The unit may have
-// been moved out of the rules.
+// outcomeOfHead returns that of the nearest head of which a path is a part, or nil. The unit may
+// have been moved out of the rules.
 func (q *inquiry) outcomeOfHead(f *audited, p string) (*fs.Outcome, error) {
 	hasParts := f.hasFolders || f.needsFolder || len(f.needs) > 0
 	if !hasParts || (f.excludes(p) && len(f.needs) == 0 && f.near(fs.EventArrive, p)) {
@@ -254,8 +254,8 @@ func (q *inquiry) lastArrivalAt(p string) (ino fs.Ino, err error) {
 	return ino, err
 }
 
-// nextStop returns where a call has left the file of a stop. That is the same stop if none has moved
-// or replaced the file.
+// nextStop returns where a call has left the file of a stop. That is the same stop if none has
+// moved or replaced the file.
 func (q *inquiry) nextStop(at stop) (next stop, removed bool, err error) {
 	next, newest := at, fs.InvocationID(0)
 	for i := range q.functions {

@@ -60,8 +60,8 @@ func (q *txQueue) recordMissed(inv *fs.Invocation, s *stats, n *inode) error {
 	})
 }
 
-// recordTaken records that another function moves a file or a quiet folder out of a function's rules.
-// Unlike a person's move, that ends no alarm, and an arrival that it cuts off raises one.
+// recordTaken records that another function moves a file or a quiet folder out of a function's
+// rules. Unlike a person's move, that ends no alarm, and an arrival that it cuts off raises one.
 func (ev *txEvents) recordTaken(w *subscriber, e *event) error {
 	isMove := e.oldPath != "" && e.typ&(fs.EventArrive|fs.EventFolder) != 0
 	if !isMove || len(ev.tx.Chain) == 0 || ev.isOwn(w) || !w.selects(e.n, e.oldPath) || w.selects(e.n, e.path) {
@@ -94,15 +94,15 @@ func (ev *txEvents) recordTaken(w *subscriber, e *event) error {
 	})
 }
 
-// recordLost counts a file that another function deletes before a call has handled it. No file is left
-// to carry the alarm.
+// recordLost counts a file that another function deletes before a call has handled it. No file is
+// left to carry the alarm.
 func (ev *txEvents) recordLost(w *subscriber, e *event) error {
 	isDeletion := e.typ == fs.EventRemove && !e.replaced && e.n.IsRegular() && !e.n.made && e.n.Nlink == 0
 	if !isDeletion || len(ev.tx.Chain) == 0 || ev.isOwn(w) || !w.matches(fs.EventArrive, e.path) {
 		return nil
 	}
-	if _, successor, err := entryAt(ev.v, e.path); successor != 0 || err != nil { // it has its own arrival
-		return err
+	if _, successor, err := entryAt(ev.v, e.path); successor != 0 || err != nil {
+		return err // a successor has its own arrival
 	}
 	if seen, err := ev.seenBy(w, e); seen == nil || err != nil {
 		return err

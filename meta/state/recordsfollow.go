@@ -51,7 +51,8 @@ func (t *txn) purgeReasons(ino fs.Ino) error {
 	})
 }
 
-// renewOutcomes lets the outcomes of a deleted file cover the version with which an undo restores it.
+// renewOutcomes lets the outcomes of a deleted file cover the version with which an undo restores
+// it.
 func (t *txn) renewOutcomes(n, old *inode) error {
 	return t.editOutcomes(n.Ino, func(o *outcome) bool {
 		if !o.coversContent(old) {
@@ -127,8 +128,8 @@ func (t *txn) inheritRejections(old, n *inode) error {
 	return nil
 }
 
-// dropOutcomes deletes the outcomes of an inode that is reaped, unless history may restore it. Those
-// that an earlier release leaves behind are freed by a repair.
+// dropOutcomes deletes the outcomes of an inode that is reaped, unless history may restore it.
+// Those that an earlier release leaves behind are freed by a repair.
 func (t *txn) dropOutcomes(ino fs.Ino) error {
 	key := key1(nil, tagOutcome, ino)
 	found, err := exists(t.v, key)

@@ -7,8 +7,8 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// RejectionsStand reports whether one of the files that a trigger has last rejected in a row is still
-// rejected. That holds for one that its call has deleted, since no person has seen it.
+// RejectionsStand reports whether one of the files that a trigger has last rejected in a row is
+// still rejected. That holds for one that its call has deleted, since no person has seen it.
 func RejectionsStand(r kv.Reader, trigger string) (bool, error) {
 	f, err := auditedFunction(r, trigger)
 	if err != nil || f == nil || slices.Contains(f.row[:], 0) {
@@ -62,8 +62,8 @@ func auditedFunction(r kv.Reader, trigger string) (*audited, error) {
 }
 
 // WayBack returns the renames that put a rejected file, with the other parts of its unit, where it
-// was sent, and the removal of the file with its reason. It returns none if that place is not known,
-// if a later file has been sent there, or if the unit would not arrive there as a whole.
+// was sent, and the removal of the file with its reason. It returns none if that place is not
+// known, if a later file has been sent there, or if the unit would not arrive there as a whole.
 func WayBack(r kv.Reader, o *fs.Outcome) (ops []fs.Op, err error) {
 	f, err := auditedFunction(r, o.Trigger)
 	if err != nil || f == nil || o.SentTo == "" || o.Superseded || !f.selects(&inode{Attr: o.Attr}, o.SentTo) {
@@ -88,7 +88,8 @@ func WayBack(r kv.Reader, o *fs.Outcome) (ops []fs.Op, err error) {
 		switch err := orElse(err, other); {
 		case err != nil:
 			return nil, wrapErr("files", o.Path, err)
-		case i > 0 && (m == moves[0] || (moved == 0 && taken != 0)): // the head itself, or a mate that has stayed
+		// The head itself, or a mate that has stayed.
+		case i > 0 && (m == moves[0] || (moved == 0 && taken != 0)):
 		case moved == 0 || taken != 0 || to.dir == 0:
 			return nil, nil
 		default:

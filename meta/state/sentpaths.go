@@ -9,8 +9,8 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// A sender knows only the path to which it has sent a file, and a call may move or delete that file.
-// So the end of an arrival also leaves a record under its path, which leads to the file
+// A sender knows only the path to which it has sent a file, and a call may move or delete that
+// file. So the end of an arrival also leaves a record under its path, which leads to the file
 // (inquiry.go). A ring of further keys bounds their number.
 
 // sentRing is how many paths are remembered for a function.
@@ -63,8 +63,8 @@ func (l *ledger) sentAt(r kv.Reader, p string) (*sent, error) {
 	return x, nil
 }
 
-// noteSent stores the record of a path, unless a later arrival has ended there. The caller has asked
-// ledgerFor.
+// noteSent stores the record of a path, unless a later arrival has ended there. The caller has
+// asked ledgerFor.
 func (q *txQueue) noteSent(s *stats, p string, x sent) error {
 	if s.series == 0 {
 		s.series, s.sent = q.c.NextInvocation, 0
@@ -89,8 +89,9 @@ func (q *txQueue) noteSent(s *stats, p string, x sent) error {
 	return nil
 }
 
-// supersede marks the file that a call has taken from a path, when the arrival of a later file there
-// ends. Running the earlier file again would put its results over the later ones. last may be nil.
+// supersede marks the file that a call has taken from a path, when the arrival of a later file
+// there ends. Running the earlier file again would put its results over the later ones. last may be
+// nil.
 func (q *txQueue) supersede(s *stats, last, next *sent) error {
 	hasLeft := last != nil && last.end.call != 0 && (last.removed || last.now != "")
 	if !hasLeft || next.ino == last.nowIno || next.ino == 0 {

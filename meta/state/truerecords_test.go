@@ -364,7 +364,8 @@ func TestFolderIsListedInSteps(t *testing.T) {
 		for err := error(fs.KindTooBig); err != nil; {
 			left, next := step, q
 			next.Visited = func(p string) error {
-				if q.After, left = p, left-1; left == 0 {
+				q.After, left = p, left-1
+				if left == 0 {
 					return fs.KindTooBig
 				}
 				return nil

@@ -75,8 +75,8 @@ func (u *txUndo) queueAgain(h *Hold, op *fs.Undo, r *fs.OpResult) error {
 	return nil
 }
 
-// queueUnlessOver queues the event of a call anew, unless a person has dismissed its file, or a later
-// delivery or call has superseded it.
+// queueUnlessOver queues the event of a call anew, unless a person has dismissed its file, or a
+// later delivery or call has superseded it.
 func (u *txUndo) queueUnlessOver(trigger string, c *Call, asJob bool) (fs.InvocationID, error) {
 	list, err := getOutcomes(u.v, c.Event.Ino)
 	isOver := slices.ContainsFunc(list, func(o outcome) bool {

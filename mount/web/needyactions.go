@@ -14,7 +14,8 @@ import (
 
 // attentionList returns the URL of the list from which a request comes, and its folder or "".
 func (r *request) attentionList(function string) (back, folder string) {
-	if folder = r.field("folder"); folder == "" {
+	folder = r.field("folder")
+	if folder == "" {
 		return functionURL(function) + "/attention", ""
 	}
 	folder = path.Clean("/" + folder)

@@ -94,7 +94,8 @@ func (r *jobRun) moveUnit(parts []string, folder, reason string) error {
 }
 
 // mirrorFolders makes the missing counterparts of a subfolder, and of those above it, in another
-// folder. A sender's own folder stays hers: others do not see the names, and she can delete her files.
+// folder. A sender's own folder stays hers: others do not see the names, and she can delete her
+// files.
 func (r *jobRun) mirrorFolders(dir, folder string) error {
 	if dir == r.home() || !isWithin(dir, r.home()) {
 		return nil

@@ -122,7 +122,8 @@ func (tm *team) sendAgain() {
 	b.await(`uploading == 0 && !document.querySelector("#uploads .error, #clash")`)
 }
 
-// clearUp is the administrator's part: she dismisses one of the two bad files, and runs the other again.
+// clearUp is the administrator's part: she dismisses one of the two bad files, and runs the other
+// again.
 func (tm *team) clearUp() {
 	b := tm.boss
 	b.open("/attention/team")

@@ -31,7 +31,7 @@ const (
 type StateRunRequest struct {
 	RunRequest
 	States  []fs.FileState `json:"states"`
-	Version string         `json:"version,omitempty"` // a prefix of the version that has made a file's last call
+	Version string         `json:"version,omitempty"` // a prefix of that of a file's last call
 }
 
 // CheckStates returns an error unless a run can choose files by each of the states.
@@ -43,7 +43,8 @@ func CheckStates(states []fs.FileState) error {
 	return nil
 }
 
-// DismissRequest is the request of "trigger.dismiss-file". The response is what the file was before.
+// DismissRequest is the request of "trigger.dismiss-file". The response is what the file was
+// before.
 type DismissRequest struct {
 	Trigger string `json:"trigger"`
 	Path    []byte `json:"path"` // the file's, or the one to which it was sent
@@ -167,7 +168,8 @@ type (
 		// NeedPerson and Waiting count the files that have such an outcome, listed or not.
 		NeedPerson int `json:"need_person"`
 		Waiting    int `json:"waiting"`
-		// Next is the After of the next step, if more entries may follow. A step lists all that it counts.
+		// Next is the After of the next step, if more entries may follow. A step lists all that it
+		// counts.
 		Next []byte `json:"next,omitempty"`
 	}
 )

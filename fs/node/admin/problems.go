@@ -36,7 +36,7 @@ const (
 	WarningHTTPDiffers      = "http-differs"      // the nodes do not allow the same requests
 	WarningFunctionFails    = "function-fails"    // dead letters, or a failed last attempt
 	WarningFunctionRejects  = "function-rejects"  // it has rejected its last three files
-	WarningFunctionLoses    = "function-loses"    // other functions delete its files before their calls
+	WarningFunctionLoses    = "function-loses"    // other functions delete its waiting files
 	WarningFunctionProblem  = "function-problem"  // it has said that it needs a person
 	WarningFunctionRecalled = "function-recalled" // it is an old sample that can lose data
 	WarningFunctionRefused  = "function-refused"  // its newest save was refused

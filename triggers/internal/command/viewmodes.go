@@ -122,8 +122,8 @@ func (v *view) applyChosen(n *node, isResult bool) error {
 	return err
 }
 
-// setOwnersBeforeMode is for an existing file that the program has also closed. Those who could read
-// that file before gain nothing by its new owner or group.
+// setOwnersBeforeMode is for an existing file that the program has also closed. Those who could
+// read that file before gain nothing by its new owner or group.
 func (v *view) setOwnersBeforeMode(host accessSetter, n *node, owners wake.Change) (isWhole bool, err error) {
 	p := n.path()
 	a, err := v.call.Host.Stat(p, false)

@@ -112,7 +112,8 @@ func (a *admission) add(v *admit.Verdict, spec *script.Spec) {
 	if why := v.File.Unfinished(); why != "" && shown.Event.Step == 0 {
 		a.notes += fmt.Sprintf("wakefs: %q is unfinished: %s\n", shown.Event.Path, why)
 	}
-	if v.HalfWritten || (!v.Ready && v.File.Unfinished() != "") { // under ready, a person has released it
+	// Under ready, a person has released such a file.
+	if v.HalfWritten || (!v.Ready && v.File.Unfinished() != "") {
 		a.pass.HalfWritten = append(a.pass.HalfWritten, v.Inv.ID)
 	}
 	for _, note := range v.Notes {

@@ -16,8 +16,8 @@ import (
 // content of that path, as when an upload broke off and was repeated. A retry would only handle
 // that again. The same holds for a file that has succeeded under a new name.
 
-// letterIndex finds dead letters by path and by inode. It may list some that have been retried or dropped. The
-// zero value is empty.
+// letterIndex finds dead letters by path and by inode. It may list some that have been retried or
+// dropped. The zero value is empty.
 type letterIndex struct {
 	reading sync.Mutex // held while earlier letters are read; before mu
 	mu      sync.Mutex // leaf
@@ -57,7 +57,8 @@ func (x *letterIndex) add(dead []fs.Invocation) {
 	}
 }
 
-// keysOf returns the path of an invocation about a content, and a key for its inode that is no path.
+// keysOf returns the path of an invocation about a content, and a key for its inode that is no
+// path.
 func keysOf(inv *fs.Invocation) []string {
 	if !isAboutContent(inv) {
 		return nil
@@ -65,7 +66,8 @@ func keysOf(inv *fs.Invocation) []string {
 	return []string{inv.Event.Path, strconv.FormatUint(uint64(inv.Event.Ino), 10)}
 }
 
-// take removes and returns the entries for the path and the inode of done that are no later than it.
+// take removes and returns the entries for the path and the inode of done that are no later than
+// it.
 func (x *letterIndex) take(done *fs.Invocation) (earlier []fs.InvocationID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

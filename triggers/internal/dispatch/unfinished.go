@@ -59,8 +59,8 @@ func (d *Dispatcher) reviewSoonLocked(ids ...fs.InvocationID) {
 	}
 }
 
-// ReviewUnfinished returns when the dead letters of unfinished or deleted files agree with all changes so far.
-// Otherwise they follow a moment later.
+// ReviewUnfinished returns when the dead letters of unfinished or deleted files agree with all
+// changes so far. Otherwise they follow a moment later.
 func (d *Dispatcher) ReviewUnfinished(ctx context.Context) error {
 	for after := fs.InvocationID(0); ; {
 		page, err := d.o.Meta.DeadLetters(ctx, "", after, registry.DropAtOnce)
@@ -142,9 +142,9 @@ func (d *Dispatcher) review(ctx context.Context, letter *fs.Invocation) error {
 	}
 }
 
-// reviewFailed drops the letter of a file that has been deleted, or waits for the file's next change.
-// It leaves those of interrupted steps and of replays, which stand for more than a file, and those of
-// watches, whose commands are not transactions.
+// reviewFailed drops the letter of a file that has been deleted, or waits for the file's next
+// change. It leaves those of interrupted steps and of replays, which stand for more than a file,
+// and those of watches, whose commands are not transactions.
 func (d *Dispatcher) reviewFailed(ctx context.Context, letter *fs.Invocation) error {
 	isOfCall := letter.Dead && letter.Attempt > 0 && letter.Event.Step == 0
 	if !isOfCall || !isAboutContent(letter) || registry.IsWatch(letter.Trigger) {

@@ -27,7 +27,8 @@ func runByState(cmd *cobra.Command, run admin.RunRequest, states []string, versi
 
 	var last admin.RunReport
 	out := cmd.OutOrStdout()
-	if slices.Equal(q.States, []fs.FileState{fs.FileMissing}) && version == "" { // release 0.9.0 has this call
+	// Release 0.9.0 has this call.
+	if slices.Equal(q.States, []fs.FileState{fs.FileMissing}) && version == "" {
 		last, err = runOver(cmd.Context(), out, admin.RunMissing, run, &run, asJSON)
 	} else {
 		last, err = runOver(cmd.Context(), out, admin.RunByState, q, &run, asJSON)

@@ -12,7 +12,8 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// This file is `function wait --file`. It reads the states of `function why`, until no call is to come.
+// This file is `function wait --file`. It reads the states of `function why`, until no call is to
+// come.
 
 const (
 	firstFilePoll = 10 * time.Millisecond // doubles up to lastFilePoll
@@ -105,7 +106,8 @@ func (i *inquiry) awaited(name string) (list []outcome, pending bool) {
 		}
 		if isAwaited {
 			list = append(list, o)
-			waits := o.FileState == fs.FileWaiting || o.Cause == fs.StrayLoneMate.Cause() // its head may come hours later
+			// The head of a lone mate may come hours later.
+			waits := o.FileState == fs.FileWaiting || o.Cause == fs.StrayLoneMate.Cause()
 			pending = pending || o.State == "running" || (waits && f.State == admin.StateLive)
 		}
 	}

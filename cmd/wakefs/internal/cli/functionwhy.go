@@ -123,7 +123,8 @@ func inquire(ctx context.Context, file string) (_ *inquiry, err error) {
 		return nil, err
 	}
 
-	for _, o := range slices.Backward(found.Files) { // one of release 0.9.0 may add a head to the file's own
+	// A node of release 0.9.0 may add the outcome of a head to the file's own.
+	for _, o := range slices.Backward(found.Files) {
 		i.records[o.Function] = o
 		if strings.HasPrefix(o.Function, watchPrefix) && !slices.ContainsFunc(i.functions, isNamed(o.Function)) {
 			i.functions = append(i.functions, admin.Function{Name: o.Function})

@@ -72,7 +72,8 @@ func (h *fileHandlers) endAlarm(ctx context.Context, o *fs.Outcome) error {
 	}
 
 	tx.Ops = []fs.Op{&fs.SetTrigger{Name: o.Trigger, Dismiss: true, File: o.Path}}
-	if o.Event != nil && o.Event.Event.Type == fs.EventArrive { // the letter of a moved folder has other files too
+	// The letter of a moved folder has other files too.
+	if o.Event != nil && o.Event.Event.Type == fs.EventArrive {
 		tx.Ops[0] = &fs.Requeue{IDs: []fs.InvocationID{o.Event.ID}, Drop: true, Skip: fs.SkipByPerson}
 	}
 
@@ -93,7 +94,8 @@ func (h *fileHandlers) outcomeOf(ctx context.Context, f *live, p string) (found 
 	})
 
 	if at := slices.IndexFunc(all, func(o fs.Outcome) bool { return o.Trigger == f.trigger.Name }); at >= 0 {
-		if found = &all[at]; f.complete(found) {
+		found = &all[at]
+		if f.complete(found) {
 			return found, err
 		}
 	}

@@ -37,8 +37,8 @@ func (h *fileHandlers) liveOf(ctx context.Context, t *fs.Trigger) (*live, error)
 	return &live{*t, isAhead, h.triggers.clock()}, err
 }
 
-// complete counts a file as waiting if a pass has yet to reach it, or if its head may be on its way.
-// It reports whether the file still has a state.
+// complete counts a file as waiting if a pass has yet to reach it, or if its head may be on its
+// way. It reports whether the file still has a state.
 func (l *live) complete(o *fs.Outcome) bool {
 	getsNoEvent := o.Gone || o.Cause == fs.CauseHidden || (o.State == fs.FileWaiting && o.Cause != fs.CauseSchedule)
 	isStray := o.Stray != nil && o.Outside

@@ -54,8 +54,8 @@ func (h *fileHandlers) serveRun(ctx context.Context, q *admin.StateRunRequest, w
 	return writeLine(w, &run.r)
 }
 
-// runIdleCalls is the part of `undo --again` for which history has no records: it queues the files for
-// which a version has written nothing. It returns their number.
+// runIdleCalls is the part of `undo --again` for which history has no records: it queues the files
+// for which a version has written nothing. It returns their number.
 func (h *fileHandlers) runIdleCalls(ctx context.Context, undo *admin.UndoRequest, version string) (uint64, error) {
 	t, err := h.triggers.find(ctx, undo.Trigger)
 	hasRecords := func(m fs.Match) bool { return m.Events&(fs.EventArrive|fs.EventEvery) != 0 }
@@ -128,7 +128,8 @@ func (m *stateRun) run(ctx context.Context) error {
 	return m.flush(ctx)
 }
 
-// idsOfVersion returns the ID of a version, and those that it had under the function's former names.
+// idsOfVersion returns the ID of a version, and those that it had under the function's former
+// names.
 func (h *triggerHandlers) idsOfVersion(ctx context.Context, t *fs.Trigger, prefix string) ([]string, error) {
 	version := prefix
 	if len(prefix) < len(t.Version) { // a whole ID may be that of a version that is no longer kept
@@ -222,7 +223,8 @@ func (m *stateRun) leave(o *fs.Outcome) {
 	m.r.Left++
 }
 
-// moveBack sends a rejected file again, as the function's owner. Its results may depend on its path.
+// moveBack sends a rejected file again, as the function's owner. Its results may depend on its
+// path.
 func (m *stateRun) moveBack(ctx context.Context, o *fs.Outcome, unchanged fs.Pre, arrival fs.Event) error {
 	moves, err := m.files.meta.WayBack(o)
 	if err == nil && len(moves) > 0 && !m.q.DryRun {
@@ -256,8 +258,8 @@ func (m *stateRun) flush(ctx context.Context) error {
 	return m.backfill.flush()
 }
 
-// queue queues the files that are unchanged. Any other file may have got an event since it was found,
-// and is left to the next run.
+// queue queues the files that are unchanged. Any other file may have got an event since it was
+// found, and is left to the next run.
 func (m *stateRun) queue(ctx context.Context, files []rerun) error {
 	if len(files) == 0 {
 		return nil
