@@ -20,7 +20,7 @@ func joinedSource(name string) ([]byte, error) {
 		return nil, err
 	}
 	others = slices.DeleteFunc(others, func(file string) bool {
-		return file == first || strings.HasSuffix(file, "_test.go")
+		return file == first || path.Base(file) == "compat.go" || strings.HasSuffix(file, "_test.go")
 	})
 	if len(others) == 0 {
 		return sources.ReadFile(first)
