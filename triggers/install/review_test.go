@@ -84,7 +84,7 @@ var widenings = map[string][]struct{ old, next, wider string }{
 
 // noRights are the fields of Spec by which a function cannot reach anything new.
 var noRights = strings.Fields(`Name Version Module Build Params Files Budget Scratch Concurrency Limits Attempts Settle Batch BatchWait
-	Idle Order IgnoreOwn WaitsForServers Needs Scales Failures FromCommand Appends`)
+	Idle Order IgnoreOwn IgnoreHandled WaitsForServers Needs Scales Failures FromCommand Appends`)
 
 func TestEveryFieldOfSpecIsClassified(t *testing.T) {
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[script.Spec]()) {
