@@ -252,6 +252,18 @@ func TestWaitForOneFile(t *testing.T) {
 	n.exits(exitAttention, "wait --file /in/late", "the function is disabled")
 }
 
+func TestWaitDoubtsAnEarlierVersionDuringAProblem(t *testing.T) {
+	n := startNode(t)
+	n.deploy("f", handler("//wake:on ready /in/*", "return nil"))
+	n.write("in/old", "1")
+	n.exits(exitOK, "wait --file /in/old")
+
+	n.deploy("f", handler("//wake:on ready /in/*", `return c.SetProblem("queue", "old files are left")`))
+	n.write("in/new", "1")
+	n.exits(exitOK, "wait --file /in/new")
+	n.exits(exitAttention, "wait --file /in/old", "old files are left", "may not be done")
+}
+
 func TestRetryRunsPostponedEvents(t *testing.T) {
 	n := startNode(t)
 	n.deploy("book", handler("//wake:on ready /in/*", `_, err := c.ReadText("/key")

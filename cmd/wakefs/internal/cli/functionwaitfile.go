@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -40,7 +41,7 @@ func waitForFile(ctx context.Context, out io.Writer, q admin.WaitRequest, name s
 		return &exitError{exitAttention, fmt.Errorf("no rule%s with ready or arrive selects %s; see `wakefs function list`",
 			ofFunction(q.Trigger), readable(at.path))}
 	}
-	isDone := func(o outcome) bool { return o.FileState == fs.FileDone }
+	isDone := func(o outcome) bool { return o.FileState == fs.FileDone && !i.isInDoubt(o.Trigger) }
 	if len(slices.DeleteFunc(list, isDone)) == 0 {
 		_, err := call(ctx, admin.AwaitIdle, q) // again, so that every mount shows the results
 		return err
@@ -50,13 +51,25 @@ func waitForFile(ctx context.Context, out io.Writer, q admin.WaitRequest, name s
 		return err
 	}
 	list, _ = i.awaited(q.Trigger)
-	if err := printOutcomes(out, slices.DeleteFunc(list, isDone)); err != nil {
+	list = slices.DeleteFunc(list, isDone)
+	if err := printOutcomes(out, list); err != nil {
 		return err
 	}
 	if pending {
 		return fmt.Errorf("%s is still waiting after %v", readable(at.path), q.Timeout)
 	}
+	if !slices.ContainsFunc(list, func(o outcome) bool { return o.FileState != fs.FileDone }) {
+		return &exitError{exitAttention, fmt.Errorf("%s may not be done, since an earlier version has handled it; "+
+			"solve the function's problem, and ask again", readable(at.path))}
+	}
 	return &exitError{exitAttention, errors.New(readable(at.path) + " is not done")}
+}
+
+// isInDoubt reports whether a function has a problem, and another version has made the file's call.
+// That version may have left work to this one, as an old deliver does with its queue.
+func (i *inquiry) isInDoubt(name string) bool {
+	f := &i.functions[slices.IndexFunc(i.functions, isNamed(name))]
+	return len(f.Problems) > 0 && !strings.HasPrefix(f.Version, i.records[name].Version)
 }
 
 func ofFunction(name string) string {
