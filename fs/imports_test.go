@@ -159,6 +159,7 @@ var allowed = map[string]string{
 	"triggers/internal/overlay":      "triggers/script triggers/terminal triggers/wake",
 	"triggers/internal/sandboxinit":  "triggers/terminal triggers/internal/confine",
 	"triggers/internal/confine":      "",
+	"triggers/internal/image":        "",
 	"triggers/internal/chain":        "fs",
 	"triggers/internal/buildfile":    "triggers/script triggers/worker",
 	"triggers/internal/buildstore":   "fs fs/client triggers/script ./buildfile",

@@ -1,0 +1,174 @@
+package image
+
+import (
+	"archive/tar"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"path"
+	"strings"
+	"time"
+)
+
+const (
+	maxName      = 255      // NAME_MAX
+	maxPath      = 4095     // PATH_MAX, without its zero byte
+	maxNameBytes = 48 << 20 // of all names and links' targets in memory
+
+	whiteoutPrefix = ".wh."
+	opaqueMarker   = ".wh..wh..opq"
+)
+
+type kind uint8
+
+const (
+	kindDir kind = iota
+	kindFile
+	kindSymlink
+	kindHardLink
+	kindWhiteout // also the marker of an opaque directory
+	kindDropped  // a device or a fifo: it replaces what had its name, and is not created
+)
+
+// An entry is what a layer says about one name. There may be MaxEntries, so it is kept small.
+type entry struct {
+	dir      *string // as clean returns it; shared with the entry before, if equal
+	name     string  // empty for the root
+	target   string  // of a link
+	modified int64   // in nanoseconds since 1970
+	blocks   uint32  // of a file
+	number   uint32  // of the file that holds the content
+	links    uint16  // how many hard links were made to it
+	mode     uint16
+	kind     kind
+	counted  bool // the blocks are part of Info.Bytes
+}
+
+func (e *entry) path() string { return "/" + path.Join(*e.dir, e.name) }
+
+// scanLayer reads the current member as a layer. It keeps the entries in m, and writes the contents
+// to numbered files.
+func (s *scanner) scanLayer(m *member) error {
+	plain, err := s.decompressor.open(s.buffer)
+	if err != nil {
+		return err
+	}
+
+	sum := sha256.New()
+	stream := io.TeeReader(meter{s, plain, &s.layerBytes}, sum)
+	layer := tar.NewReader(stream)
+	for dir := new(string); ; {
+		h, err := layer.Next()
+		if err == io.EOF {
+			break
+		} else if err != nil {
+			return err
+		}
+
+		e, err := s.scanEntry(h, layer, dir)
+		if err != nil {
+			return err
+		}
+		if e != nil {
+			m.entries, dir = append(m.entries, e), e.dir
+		}
+	}
+
+	if err := skipPadding(stream); err != nil {
+		return err
+	}
+	m.diffID = fmt.Sprintf("sha256:%x", sum.Sum(nil))
+	return nil
+}
+
+// scanEntry returns nil for a header that describes no file.
+func (s *scanner) scanEntry(h *tar.Header, content io.Reader, lastDir *string) (*entry, error) {
+	if s.entries++; s.entries > MaxEntries {
+		return nil, s.stop(errTooManyEntries)
+	}
+	if h.Typeflag == tar.TypeXGlobalHeader {
+		return nil, nil
+	}
+
+	e, err := newEntry(h, lastDir)
+	if err != nil {
+		return nil, err
+	}
+
+	e.number = uint32(s.entries)
+	s.nameBytes += int64(len(e.name) + len(e.target))
+	if e.dir != lastDir {
+		s.nameBytes += int64(len(*e.dir))
+	}
+	if s.nameBytes > maxNameBytes {
+		return nil, s.stop(tooLarge("48 MiB in the names of its files"))
+	}
+	if e.kind != kindFile {
+		return e, nil
+	}
+
+	if h.Size > MaxBytes-s.fileBytes {
+		return nil, s.stop(errTooManyBytes)
+	}
+	s.fileBytes += h.Size
+	e.blocks = uint32(blocksOf(h.Size))
+	if s.out == nil {
+		return e, nil
+	}
+
+	f, err := s.out.create(e)
+	if err != nil {
+		return nil, s.stop(err)
+	}
+	err = s.copy(f, content)
+	if stopped := s.stop(f.Close()); stopped != nil {
+		return nil, stopped
+	}
+	return e, err
+}
+
+// newEntry copies the strings of the header, which may be parts of a much larger one.
+func newEntry(h *tar.Header, lastDir *string) (*entry, error) {
+	dir, name := path.Split(clean(h.Name))
+	if len(dir)+len(name) > maxPath || len(h.Linkname) > maxPath {
+		return nil, pathTooLong(h.Name)
+	}
+
+	e := &entry{dir: lastDir, name: strings.Clone(name), mode: uint16(h.Mode&0o1777 | 0o600)}
+	if dir != *lastDir {
+		e.dir = new(strings.Clone(dir))
+	}
+	if h.Typeflag == tar.TypeDir || e.mode&0o111 != 0 {
+		e.mode |= 0o100
+	}
+	e.modified = int64(h.ModTime.Sub(time.Unix(0, 0))) // saturates, unlike UnixNano
+
+	switch h.Typeflag {
+	case tar.TypeDir:
+		e.kind = kindDir
+	case tar.TypeReg, tar.TypeCont, tar.TypeGNUSparse:
+		e.kind = kindFile
+	case tar.TypeSymlink:
+		e.kind, e.target = kindSymlink, strings.Clone(h.Linkname)
+	case tar.TypeLink:
+		e.kind, e.target = kindHardLink, strings.Clone(clean(h.Linkname))
+	case tar.TypeChar, tar.TypeBlock, tar.TypeFifo:
+		e.kind = kindDropped
+	default:
+		return nil, damaged("%.200q has the unknown type %q", e.path(), h.Typeflag)
+	}
+
+	switch {
+	case strings.HasPrefix(name, whiteoutPrefix):
+		e.kind = kindWhiteout
+	case name == "" && e.kind != kindDir:
+		return nil, damaged("the image's root is not a folder")
+	case e.kind == kindSymlink && e.target == "":
+		return nil, damaged("the link %.200q has no target", e.path())
+	}
+	return e, nil
+}
+
+func pathTooLong(name string) error {
+	return faultf("the image's path %.200q is longer than Linux allows; build the image without it", name)
+}

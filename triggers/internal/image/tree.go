@@ -1,0 +1,249 @@
+package image
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path"
+	"strings"
+
+	"github.com/RaduBerinde/btreemap"
+)
+
+const (
+	maxSymlinks  = 40     // in one path, as in Linux
+	maxHardLinks = 60_000 // to one file; ext4 allows 65,000
+
+	// maxSteps bounds the time for all layers. Links can make one short name take 80,000 steps.
+	maxSteps = 32 * MaxEntries
+)
+
+// A node is a name in the tree.
+type node struct {
+	parent, id uint32
+	layer      uint32 // the last that wrote the node, or something below it
+	length     uint32 // of the path
+	name       string
+	entry      *entry // shared by hard links
+}
+
+// impliedDir describes a directory that has no entry of its own.
+var impliedDir = &entry{kind: kindDir, mode: 0o755}
+
+// A tree is an image's root directory in memory. Paths are resolved here as after chroot, and never
+// on the disk, so no link of the image leads to the machine's files.
+type tree struct {
+	root *node
+
+	// nodes is ordered by parent and name. A map for each directory would take several times the
+	// memory. The nodes below a removed directory stay, and cannot be reached.
+	nodes *btreemap.BTreeMap[*node, struct{}]
+	probe node // the key of a search
+
+	layer, lastID  uint32
+	entries, steps int
+}
+
+func newTree() *tree {
+	order := func(a, b *node) int {
+		if a.parent != b.parent {
+			return cmp.Compare(a.parent, b.parent)
+		}
+		return strings.Compare(a.name, b.name)
+	}
+	return &tree{root: &node{entry: impliedDir}, nodes: btreemap.New[*node, struct{}](16, order)}
+}
+
+func (t *tree) child(dir *node, name string) *node {
+	t.probe = node{parent: dir.id, name: name}
+	n, _, _ := t.nodes.Get(&t.probe)
+	return n
+}
+
+func (t *tree) children(dir *node) (list []*node) {
+	for n := range t.nodes.Ascend(btreemap.GE(&node{parent: dir.id}), btreemap.LT(&node{parent: dir.id + 1})) {
+		list = append(list, n)
+	}
+	return list
+}
+
+// put gives a name to e, in place of whatever had that name.
+func (t *tree) put(dir *node, name string, e *entry) (*node, error) {
+	if t.lastID++; t.lastID > MaxEntries {
+		return nil, errTooManyEntries
+	}
+
+	n := &node{parent: dir.id, id: t.lastID, layer: t.layer, name: name, entry: e}
+	n.length = dir.length + 1 + uint32(len(name))
+	if len(name) > maxName || n.length > maxPath {
+		return nil, pathTooLong(name)
+	}
+	t.nodes.ReplaceOrInsert(n, struct{}{})
+	return n, nil
+}
+
+func (t *tree) step() error {
+	if t.steps++; t.steps > maxSteps {
+		return tooLarge("16 million folders and links in the paths of its files")
+	}
+	return nil
+}
+
+// apply puts a layer on top of the tree.
+func (t *tree) apply(ctx context.Context, entries []*entry) error {
+	// A manifest may list a layer many times.
+	if t.entries += len(entries); t.entries > MaxEntries {
+		return errTooManyEntries
+	}
+
+	t.layer++
+	for _, e := range entries {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+
+		err := t.applyEntry(e)
+		if problem, ok := errors.AsType[pathProblem](err); ok {
+			return damaged("%.200q %s", e.path(), problem)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// A pathProblem says why an entry cannot be applied.
+type pathProblem string
+
+func (p pathProblem) Error() string { return string(p) }
+
+const (
+	errNotDir   = pathProblem("leads through something that is not a folder")
+	errLoop     = pathProblem("leads through too many symbolic links")
+	errNoTarget = pathProblem("is a hard link to a file that the image does not have")
+)
+
+func (t *tree) applyEntry(e *entry) error {
+	if e.name == "" {
+		t.root.entry = e
+		return nil
+	}
+
+	dir, err := t.resolve(*e.dir, true)
+	if e.kind == kindWhiteout && err == errNotDir {
+		return nil // this layer has replaced the directory with a file
+	} else if err != nil {
+		return err
+	}
+
+	name := e.name
+	switch e.kind {
+	case kindWhiteout:
+		if name == opaqueMarker {
+			return t.hide(t.children(dir)...)
+		}
+		if n := t.child(dir, name[len(whiteoutPrefix):]); n != nil {
+			return t.hide(n)
+		}
+		return nil
+	case kindDir:
+		if n := t.child(dir, name); n != nil && n.entry.kind == kindDir {
+			n.entry, n.layer = e, t.layer
+			return nil
+		}
+	case kindHardLink:
+		if e, err = t.linkTarget(e.target); err != nil {
+			return err
+		}
+	}
+	_, err = t.put(dir, name, e)
+	return err
+}
+
+// linkTarget returns what has a name now. A later layer that replaces the name leaves the link.
+func (t *tree) linkTarget(target string) (*entry, error) {
+	dirName, name := path.Split(target)
+	dir, err := t.resolve(dirName, false)
+	if err != nil {
+		return nil, err
+	}
+
+	n := t.child(dir, name)
+	if n == nil || n.entry.kind == kindDir {
+		return nil, errNoTarget
+	}
+	if n.entry.links++; n.entry.links > maxHardLinks {
+		return nil, tooLarge("60,000 hard links to one file")
+	}
+	return n.entry, nil
+}
+
+// hide removes what the lower layers have put at and below the nodes. What the current layer has
+// written stays, whether it comes before the whiteout or after it.
+func (t *tree) hide(nodes ...*node) error {
+	for _, n := range nodes {
+		if err := t.step(); err != nil {
+			return err
+		}
+
+		if n.layer < t.layer {
+			t.nodes.Delete(n)
+		} else if err := t.hide(t.children(n)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// resolve returns the directory at a path. To write there, it creates the missing directories,
+// also in place of the files of lower layers.
+func (t *tree) resolve(dirName string, write bool) (*node, error) {
+	trail := append(make([]*node, 0, 16), t.root)
+	pending := append(make([]string, 0, 4), dirName) // the rest of the path, and of each link in it
+	for links := 0; len(pending) > 0; {
+		name, rest, _ := strings.Cut(pending[len(pending)-1], "/")
+		if pending[len(pending)-1] = rest; rest == "" {
+			pending = pending[:len(pending)-1]
+		}
+		if err := t.step(); err != nil {
+			return nil, err
+		}
+
+		if name == ".." && len(trail) > 1 {
+			trail = trail[:len(trail)-1]
+		}
+		if name == "" || name == "." || name == ".." {
+			continue
+		}
+
+		dir := trail[len(trail)-1]
+		n := t.child(dir, name)
+		switch {
+		case n != nil && n.entry.kind == kindDir:
+		case n != nil && n.entry.kind == kindSymlink:
+			if links++; links > maxSymlinks {
+				return nil, errLoop
+			}
+			if path.IsAbs(n.entry.target) {
+				trail = trail[:1]
+			}
+			pending = append(pending, n.entry.target)
+			continue
+		case !write:
+			return nil, errNoTarget
+		case n != nil && n.layer == t.layer:
+			return nil, errNotDir
+		default:
+			var err error
+			if n, err = t.put(dir, name, impliedDir); err != nil {
+				return nil, err
+			}
+		}
+
+		if write {
+			n.layer = t.layer
+		}
+		trail = append(trail, n)
+	}
+	return trail[len(trail)-1], nil
+}
