@@ -21,6 +21,7 @@ const (
 	WaitSave           = wait.Save
 	WaitFunction       = wait.Function
 	WaitServer         = wait.Server
+	WaitImage          = wait.Image
 	WaitNode           = wait.Node
 	WaitCluster        = wait.Cluster
 	WaitMetadata       = wait.Metadata

@@ -112,6 +112,7 @@ type Node struct {
 	// The functions.
 	pool      pool
 	grants    *grants.Store
+	images    *triggers.ImageKeeper
 	output    *triggers.Log
 	publisher *triggers.Publisher // nil without --triggers
 	functions functions.Service

@@ -336,6 +336,7 @@ type inProcess struct {
 func (inProcess) HangingPaths() []string              { return nil }
 func (inProcess) ProgramStatus() worker.ProgramStatus { return worker.ProgramStatus{} }
 func (inProcess) SetPrograms(*worker.Programs)        {}
+func (inProcess) ProbeImages(bool) error              { return errors.ErrUnsupported }
 func (p inProcess) Runnable() []string                { return p.programs }
 
 func (p inProcess) InvokeBatch(ctx context.Context, prog *script.Program, events []wake.Event, attempt int,

@@ -50,7 +50,11 @@ func Describe(s *script.Spec, owner uint32) []Line {
 	add("writes", s.Write...)
 	orNone("requests", s.HTTP)
 	add("connects to", s.TCP...)
-	orNone("programs", s.Programs())
+	if s.Image != nil {
+		add("image", s.Image.String())
+	} else {
+		orNone("programs", s.Programs())
+	}
 	add("node paths", s.NodePaths...)
 	if s.Compiled {
 		add("code", compiledText)
@@ -115,6 +119,9 @@ func Wider(old, next *script.Spec, oldOwner, owner uint32) (lines []Line) {
 	beyond("connects to", old.TCP, next.TCP, slices.Contains)
 	beyond("programs", old.Programs(), next.Programs(), slices.Contains)
 	beyond("node paths", old.NodePaths, next.NodePaths, foldersContain)
+	if next.Image != nil && (old.Image == nil || *old.Image != *next.Image) {
+		lines = append(lines, Line{"image", next.Image.String()})
+	}
 	if next.Compiled && !old.Compiled {
 		lines = append(lines, Line{"code", compiledText})
 	}

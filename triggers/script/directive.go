@@ -74,6 +74,7 @@ func (s *source) parseDirectives() *Spec {
 		d.contradictions()
 		d.checkIgnoreHandled()
 		d.requirePrograms()
+		d.checkImage()
 		d.confineRules()
 	}
 	return d.spec
@@ -176,6 +177,8 @@ func (d *directives) apply(pos token.Pos, verb string, args []word, text string)
 		}
 	case "compiled":
 		d.compiled(pos, args)
+	case "image":
+		d.image(pos, args)
 	case "history":
 		if len(args) != 1 || args[0].text != "off" {
 			d.errorf(pos, "usage: //wake:history off")
@@ -197,7 +200,7 @@ func (d *directives) apply(pos token.Pos, verb string, args []word, text string)
 }
 
 const directiveNames = "on, every, needs, budget, concurrency, attempts, settle, batch, order, limit, allow, secret, " +
-	"param, files, append, ignore, history, failures, compiled and idle"
+	"param, files, append, ignore, history, failures, compiled, image and idle"
 
 // once reports an error, and returns false, if the setting has appeared before.
 func (d *directives) once(pos token.Pos, what string) bool {

@@ -12,7 +12,7 @@ import (
 // does not join a path to the next.
 
 // takesPaths lists the directives whose words may be quoted.
-var takesPaths = []string{"on", "needs", "allow", "files"}
+var takesPaths = []string{"on", "needs", "allow", "files", "image"}
 
 func isBlank(c byte) bool { return c == ' ' || c == '\t' }
 

@@ -119,7 +119,7 @@ func (d *directives) scratch(pos token.Pos, size string) {
 // requirePrograms reports the settings of the sandbox in a script that runs no program.
 func (d *directives) requirePrograms() {
 	for _, setting := range []string{"allow loopback", "allow path", "budget scratch"} {
-		if pos, given := d.seen[setting]; given && len(d.spec.Run) == 0 {
+		if pos, given := d.seen[setting]; given && !d.spec.RunsPrograms() {
 			d.errorf(pos, "%s%s affects only programs; add //wake:allow run NAME", prefix, setting)
 		}
 	}
@@ -129,7 +129,7 @@ func (d *directives) requirePrograms() {
 func (d *directives) budgetForPrograms() {
 	unset := func(key string) bool {
 		_, given := d.seen["budget "+key]
-		return !given && len(d.spec.Run) > 0
+		return !given && d.spec.RunsPrograms()
 	}
 	b := &d.spec.Budget
 	if unset("cpu") {

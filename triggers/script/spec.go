@@ -55,6 +55,8 @@ type Spec struct {
 	RunFiles map[string]string `json:"run_files,omitempty"`
 	// further paths of the node that its programs can read
 	NodePaths []string `json:"node_paths,omitempty"`
+	// where its command runs instead of on the node; nil for none
+	Image *Image `json:"image,omitempty"`
 
 	TCP      []string `json:"tcp,omitempty"`      // where it may connect; see ParseDestination
 	Loopback bool     `json:"loopback,omitempty"` // its programs may use TCP among themselves
@@ -89,6 +91,8 @@ func (s *Spec) NeedsUpgrade() string {
 	switch {
 	case s.Compiled:
 		return compiledDirective
+	case s.Image != nil:
+		return "//wake:image"
 	case s.Module != "":
 		return ModuleFile
 	case len(s.Params) > 0:

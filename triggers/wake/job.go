@@ -30,7 +30,9 @@ type Job struct {
 	Record  string   // see Terminal.Record
 	Warm    bool     // see Terminal.Warm
 
-	// Volumes has the other paths at which the program finds folders of wakefs.
+	// Volumes has the other paths at which the program finds folders of wakefs. With //wake:image,
+	// the program has only these and the job's folders of wakefs, Dir is a path of the container,
+	// and there is no State, Record or Warm.
 	Volumes []Volume
 
 	// RecordFormat is 2 if the Record has lines that the first format lacks. A node that cannot
@@ -73,7 +75,10 @@ type Job struct {
 // program must see the folder anyway.
 type Volume struct {
 	Path   string // in the sandbox; absolute, unless Spells is set
-	Folder string // in wakefs
+	Folder string // in wakefs; with an image, it may have placeholders
+
+	// ReadOnly is for the volume of an image.
+	ReadOnly bool
 
 	// Direct makes Path the folder's real path, as that of a mount point is. Otherwise Path is a
 	// symbolic link.
@@ -287,6 +292,11 @@ func (r *jobRun) command() (*Cmd, error) {
 	cmd.State = r.State
 	cmd.Terminal = &Terminal{Record: r.Record, Line: slices.Concat(r.Command, r.Env), Warm: r.Warm}
 	cmd.Terminal.Volumes = slices.DeleteFunc(slices.Clone(r.Volumes), func(v Volume) bool { return v.Spells })
+	for i, v := range cmd.Terminal.Volumes {
+		if !path.IsAbs(v.Folder) {
+			cmd.Terminal.Volumes[i].Folder = r.fill(v.Folder)
+		}
+	}
 	cmd.Terminal.SavesOutput = r.Stdout != ""
 
 	for _, word := range r.Command[1:] {

@@ -86,7 +86,7 @@ func (s *server) onTerminal(o protocol.Op, d *protocol.Decoder) error {
 	case s.terminal == nil || len(s.terminal.Volumes) > maxVolumes:
 		d.Fail("no terminal, or too many volumes")
 	case o == protocol.OpVolume:
-		s.terminal.Volumes = append(s.terminal.Volumes, wake.Volume{Path: d.Dir(), Folder: d.Dir(), Direct: d.Bool()})
+		s.terminal.Volumes = append(s.terminal.Volumes, wake.Volume{Path: d.Dir(), Folder: d.Dir(), Direct: d.Bool(), ReadOnly: d.Bool()})
 	default:
 		s.terminal.SavesOutput = true
 	}
@@ -122,7 +122,9 @@ func (s *server) startCommand(d *protocol.Decoder) error {
 	if err := d.End(); err != nil {
 		return err
 	}
-	if name := spec.Args[0]; !slices.Contains(s.spec.Run, name) {
+	if s.spec.Image != nil {
+		spec.Image = s.spec.Image.Digest
+	} else if name := spec.Args[0]; !slices.Contains(s.spec.Run, name) {
 		return s.putCommandError(fmt.Errorf("the script does not declare it; add //wake:allow run %.64s: %w",
 			name, fs.ErrPermission))
 	}

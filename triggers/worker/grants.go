@@ -18,7 +18,7 @@ const (
 
 // Grants reports whether a list from Pool.Runnable gives a grant to the functions of a user.
 func Grants(runnable []string, grant string, user uint32) bool {
-	return slices.Contains(runnable, grant) && isFor(runnable, grant, user)
+	return slices.Contains(runnable, entryOf(grant, user)) && isFor(runnable, grant, user)
 }
 
 // isFor reports whether no restriction keeps a grant from a user.
@@ -36,7 +36,7 @@ func GrantFailure(runnable []string, grant string, user uint32) string {
 	if !isFor(runnable, grant, user) {
 		return ""
 	}
-	return reasonAfter(runnable, unusable+grant+"\n")
+	return reasonAfter(runnable, unusable+entryOf(grant, user)+"\n")
 }
 
 func reasonAfter(runnable []string, prefix string) string {
@@ -46,6 +46,14 @@ func reasonAfter(runnable []string, prefix string) string {
 		}
 	}
 	return ""
+}
+
+// entryOf returns a grant as a node lists it that gives it to a user.
+func entryOf(grant string, user uint32) string {
+	if strings.HasPrefix(grant, GrantImage) {
+		return userEntry(grant, user)
+	}
+	return grant
 }
 
 func userEntry(grant string, user uint32) string { return fmt.Sprintf("%s%d %s", forUser, user, grant) }

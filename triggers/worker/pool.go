@@ -41,6 +41,8 @@ type Options struct {
 	Foreground func() bool
 	// Programs are those that scripts may run. If it is nil, there are none.
 	Programs *Programs
+	// Images has the images that their commands run in. If it is nil, there are none.
+	Images *ImageCache
 	// OwnCgroup lets the Pool divide the cgroup of this process, if that is delegated, to give each
 	// program one of its own. At most one Pool of a process may do so.
 	OwnCgroup bool

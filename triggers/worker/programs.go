@@ -77,7 +77,7 @@ func (s Sandbox) grants() (list []string) {
 // Needs returns what Runnable must list for the programs of a script, apart from what TCP implies.
 func Needs(spec *script.Spec) []string {
 	list := slices.DeleteFunc(slices.Clone(spec.Run), script.IsProgramFile)
-	if len(list) < len(spec.Run) || spec.Compiled {
+	if len(list) < len(spec.Run) || spec.Compiled || spec.Image != nil {
 		list = append(list, GrantFiles)
 	}
 	for i, name := range list {
@@ -96,6 +96,9 @@ func Needs(spec *script.Spec) []string {
 	}
 	if spec.Scratch > 0 {
 		list = append(list, GrantScratch)
+	}
+	if spec.Image != nil {
+		list = append(list, ImageGrant(spec))
 	}
 	return list
 }
@@ -144,7 +147,7 @@ type launcher struct {
 }
 
 func newLauncher(o *Options, s *spawner) *launcher {
-	l := &launcher{Launcher: command.Launcher{Policy: new(command.Policy), Kept: new(command.Kept), Spawn: s.start}}
+	l := &launcher{Launcher: command.Launcher{Policy: new(command.Policy), Kept: new(command.Kept), Images: o.Images, Spawn: s.start}}
 	if o.Programs != nil {
 		l.Policy = o.Programs.policy
 	}

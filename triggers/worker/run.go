@@ -95,7 +95,7 @@ func (r *run) doWatched(ctx context.Context, watch *watched) (Outcome, error) {
 		o.CPU, o.Memory = o.CPU+cpu-r.cpu, max(peak, r.p.memory())
 		o.Result, o.Reason, o.Permanent, o.RetryAfter = done.result, done.reason, done.advice.Never, done.advice.After
 		if o.Result == Failed && programs.failed && !namesServer(o.Reason, r.prog.Spec.TCP) {
-			o.Reason += programs.launcher.Policy.Advice(o.Reason, r.server.command.Terminal != nil)
+			o.Reason += programs.launcher.Policy.Advice(o.Reason, r.server.command)
 		}
 		if o.Failed() && r.prog.Spec.Compiled {
 			o.Reason += adviseCompiled(o.Reason)

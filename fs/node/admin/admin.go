@@ -262,6 +262,8 @@ type (
 		Params    []script.Param  `json:"params,omitempty"`
 		Rights    []install.Line  `json:"rights,omitempty"`    // what it may do, as in a review
 		Installed *install.Origin `json:"installed,omitempty"` // nil if it has no lock
+
+		ImageOnNodes []triggers.ImageOnNode `json:"image_on_nodes,omitempty"` // nil if it has no image
 	}
 )
 

@@ -21,7 +21,7 @@ import (
 type Programs struct{ AllowRun, RunPath []string }
 
 // newPool returns a pool that can run the programs which the script names.
-func (o *Options) newPool(prog *script.Program) (*worker.Pool, error) {
+func (o *Options) newPool(prog *script.Program, images *worker.ImageCache) (*worker.Pool, error) {
 	settings := cmp.Or(o.Programs, new(Programs))
 	allow := slices.DeleteFunc(slices.Clone(settings.AllowRun), script.IsProgramFile)
 	for _, name := range prog.Spec.Run {
@@ -45,7 +45,7 @@ func (o *Options) newPool(prog *script.Program) (*worker.Pool, error) {
 	}
 	programs.Allow(sandbox)
 	programs.CompareHome(os.Getenv("HOME"))
-	return worker.NewPool(worker.Options{Programs: programs}), nil
+	return worker.NewPool(worker.Options{Programs: programs, Images: images}), nil
 }
 
 // allowDeclared allows the environment that a script declares.

@@ -32,6 +32,9 @@ type Options struct {
 	Values   *Values   // nil to use only those beside the script
 	Programs *Programs // nil if the script's programs need no settings
 	Log      io.Writer // receives the warnings of a build; may be nil
+
+	// Locate returns where this machine has a file of wakefs, or "". An image needs it.
+	Locate func(path string) string
 }
 
 // Values are values of a script's parameters, by name.
@@ -74,7 +77,12 @@ func (o *Options) Run(ctx context.Context, report func(*admin.Trial)) error {
 	if err != nil {
 		return err
 	}
-	pool, err := o.newPool(prog)
+	images, release, err := o.openImage(ctx, prog.Spec)
+	if err != nil {
+		return err
+	}
+	defer release()
+	pool, err := o.newPool(prog, images)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@
 //   - launcher.go: starting a program; process.go: a running one; streams.go: its input and output
 //   - sandbox.go: its sandbox, which package sandboxinit builds; kept.go: one for several programs
 //   - keptpaths.go: the machine's files in such a sandbox
+//   - container.go: a sandbox whose root is an image, and whose volumes are folders of the view
 //   - scope.go, implied.go: which files a program sees
 //   - view*.go: the FUSE file system, and the loop that serves it
 //   - terminal.go: the terminal of a command line, whose folders package overlay has

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/triggers/internal/image"
 	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -26,6 +27,7 @@ type Launcher struct {
 	Policy *Policy
 	Cgroup Cgroup // if not empty, each sandbox gets a cgroup below it
 	Kept   *Kept  // if not nil, sandboxes may serve several programs
+	Images *image.Cache
 	// Spawn starts this binary with the given name, from a thread that outlives the process.
 	Spawn func(name string, attr *os.ProcAttr) (*os.Process, error)
 }
@@ -47,6 +49,7 @@ type Spec struct {
 	Scratch   int64
 	File      string // of the program; empty if the node decides
 	NodePaths []string
+	Image     string // the digest of the image that has the program, or ""
 }
 
 // A Call is the function that a program runs for.
@@ -107,6 +110,9 @@ func (l *Launcher) Start(spec *Spec, call Call) (*Process, error) {
 	if err := l.Policy.check(spec); err != nil {
 		return nil, err
 	}
+	if spec.Image != "" {
+		return l.startInImage(spec, call)
+	}
 
 	policy, err := l.Policy.forCommand(spec, call)
 	if err != nil {
@@ -162,8 +168,7 @@ func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*P
 	}
 	j.Env = environment(append(j.Env, spec.Env...), wanted.home, call.Limits.Memory)
 
-	p := &Process{job: j, limits: call.Limits, scratchLimit: spec.Scratch, done: make(chan struct{})}
-	p.endTurn = func() {}
+	p := newProcess(j, spec, call)
 	if j.Script > 0 && l.Kept != nil && call.Version != "" && whyNotKept(spec, nil) == "" {
 		l.Kept.awaitTurn(wanted, runtime.NumCPU(), warmWait(call.Limits.Wall))
 		p.endTurn = func() { l.Kept.endTurn(wanted) }
@@ -177,7 +182,15 @@ func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*P
 	if j.Script > 0 && whyNew != "" {
 		j.Script, p.cold = 0, whyNew
 	}
+	return p.launch(l, spec, call, t)
+}
 
+func newProcess(j *sandboxinit.Job, spec *Spec, call Call) *Process {
+	return &Process{job: j, limits: call.Limits, scratchLimit: spec.Scratch, done: make(chan struct{}), endTurn: func() {}}
+}
+
+// launch runs the job in the process's sandbox.
+func (p *Process) launch(l *Launcher, spec *Spec, call Call, t *typed) (*Process, error) {
 	if err := p.begin(l, spec, call, t); err != nil {
 		p.streams.close()
 		if p.init != nil {
@@ -219,6 +232,9 @@ func (p *Process) begin(l *Launcher, spec *Spec, call Call, t *typed) error {
 	}
 	p.relay = newRelay(call, p.fail)
 	p.view = newView(call, scope, spec, t, uint32(p.plan.UID), p.plan.Binds, p.fail)
+	if p.plan.Image != nil {
+		p.view.owner.Gid = uint32(p.plan.Image.GID)
+	}
 	p.hasDirs = make(chan struct{})
 	p.view.mayHoldLock = p.mayHoldLock
 
@@ -265,12 +281,15 @@ const (
 )
 
 // chooseUser returns the user ID for a program, and whether it needs a user namespace for it.
-func chooseUser() (uid int, userNS bool) {
+func chooseUser() (uid int, userNS bool) { return availableUser(firstUID + rand.IntN(uidCount)) }
+
+// availableUser is chooseUser, given the ID that it prefers.
+func availableUser(preferred int) (uid int, userNS bool) {
 	if os.Geteuid() != 0 {
 		return namespaceUID, true
 	}
 	ranges, _ := os.ReadFile("/proc/self/uid_map") // a container's root may have few IDs to give
-	for _, uid := range []int{firstUID + rand.IntN(uidCount), nobodyUID} {
+	for _, uid := range []int{preferred, nobodyUID} {
 		for line := range strings.Lines(string(ranges)) {
 			var first, outside, count int
 			if _, err := fmt.Sscan(line, &first, &outside, &count); err == nil && uid >= first && uid < first+count {
@@ -281,15 +300,20 @@ func chooseUser() (uid int, userNS bool) {
 	return namespaceUID, true
 }
 
-// environment adds a command's variables to the defaults. The last value of a name counts.
+// environment adds a command's variables to the defaults.
 func environment(own []string, home string, memory int64) []string {
-	all := append([]string{
+	return lastValues(slices.Concat([]string{
 		"PATH=" + strings.Join(searchPath, ":"), "HOME=" + home, "TMPDIR=/tmp", "LANG=C.UTF-8", "TZ=UTC",
-		"PYTHONDONTWRITEBYTECODE=1",
-		// Java would size its heap for the machine, and collect no garbage before the budget ends
-		// it.
-		fmt.Sprint(sandboxinit.JavaOptions, memory),
-	}, own...)
+		"PYTHONDONTWRITEBYTECODE=1", javaLimit(memory),
+	}, own))
+}
+
+// javaLimit keeps Java from sizing its heap for the machine, and from collecting no garbage before
+// the budget ends it.
+func javaLimit(memory int64) string { return fmt.Sprint(sandboxinit.JavaOptions, memory) }
+
+// lastValues keeps the last variable of each name.
+func lastValues(all []string) []string {
 	var env []string
 	set := map[string]bool{}
 	for _, variable := range slices.Backward(all) {

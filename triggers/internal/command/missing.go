@@ -29,7 +29,12 @@ var (
 // Advice returns what to add to the error of a program, if that complains about a path of the
 // machine, a module or the network, which the sandbox lacks. Otherwise it returns "". The
 // advice for a command line names only the flags of `wakefs function new`.
-func (p *Policy) Advice(failure string, isTyped bool) string {
+func (p *Policy) Advice(failure string, spec *Spec) string {
+	isTyped := spec.Terminal != nil
+	if spec.Image != "" {
+		return adviseInImage(failure)
+	}
+
 	// wake.ExitError joins the last lines of standard error in this way.
 	for _, line := range slices.Backward(strings.Split(failure, " / ")) {
 		switch {

@@ -60,6 +60,8 @@ func (e *Extras) check(spec *Spec) error {
 	switch {
 	case script.IsProgramFile(spec.Args[0]) && !e.Files:
 		lacking = "programs that are kept in wakefs"
+	case spec.Image != "" && !e.Files:
+		lacking = "images"
 	case (spec.Loopback || len(spec.TCP) > 0) && !e.Loopback:
 		lacking = "a loopback network"
 	case spec.Scratch > 0 && e.Scratch == "":

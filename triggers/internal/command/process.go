@@ -261,6 +261,9 @@ func (p *Process) finishView() {
 	if err := p.view.checkRemoved(p.tmps()); err != nil {
 		p.fail(err)
 	}
+	if p.plan.Image != nil && p.dirs != nil {
+		p.finishContainer()
+	}
 }
 
 // leave gives up the sandbox for another program, unless the command has failed.

@@ -134,14 +134,14 @@ func (v *view) checkRemoved(dirs []string) error {
 	}
 
 	for _, dir := range dirs {
-		if err := findRemoved(dir, bySize); err != nil {
+		if err := v.findRemoved(dir, bySize); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func findRemoved(dir string, bySize map[int64][]removal) error {
+func (v *view) findRemoved(dir string, bySize map[int64][]removal) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return fmt.Errorf("look for its input in /tmp: %w", err)
@@ -163,8 +163,9 @@ func findRemoved(dir string, bySize map[int64][]removal) error {
 		if i < 0 {
 			return nil
 		}
+		at = choose(v.typed.isInImage(), pathInContainer(at), "/tmp/"+at)
 		return wake.Permanent(fmt.Errorf("it has moved %q to %q, which is discarded when it ends, so nothing is changed; "+
-			"move the file to a folder in wakefs, or remove that copy too", candidates[i].path, "/tmp/"+at))
+			"move the file to a folder in wakefs, or remove that copy too", candidates[i].path, at))
 	})
 }
 

@@ -24,7 +24,8 @@ type sandbox struct {
 	scratch *scratch    // nil if /tmp is in memory
 	conn    *connection // nil until it has mounted the view
 	machine machineFS
-	dirs    []int // its /proc and /dev/shm; nil until it has them
+	unuse   func() // gives its image back to the cache; nil if it has none
+	dirs    []int  // its /proc and /dev/shm; nil until it has them
 
 	// See kept.go.
 	purpose purpose
@@ -81,9 +82,16 @@ func (s *sandbox) spawn(l *Launcher, spec *Spec) (err error) {
 		return err
 	}
 	defer planFile.Close()
+	layers, err := detachLayers(s.plan)
+	for _, f := range layers {
+		defer f.Close()
+	}
+	if err != nil {
+		return err
+	}
 
 	s.init, err = l.Spawn(sandboxinit.Name, &os.ProcAttr{
-		Dir: "/", Files: []*os.File{null, null, null, theirs, planFile}, Sys: sys,
+		Dir: "/", Files: append([]*os.File{null, null, null, theirs, planFile}, layers...), Sys: sys,
 		Env: []string{sandboxinit.Variable + "=1", "GOMAXPROCS=1", "GORACE=" + os.Getenv("GORACE")},
 	})
 	if err != nil {
@@ -111,11 +119,17 @@ func namespaces(p *sandboxinit.Plan) *syscall.SysProcAttr {
 	if p.Network.Loopback {
 		sys.AmbientCaps = append(sys.AmbientCaps, unix.CAP_NET_ADMIN, unix.CAP_NET_BIND_SERVICE)
 	}
+	if p.Image != nil {
+		adjustForImage(sys, p.Image)
+	}
 	return sys
 }
 
 // pipeOwner returns the owner for a program's pipes, or -1 if that is the node's user.
 func pipeOwner(p *sandboxinit.Plan) int {
+	if p.Image != nil {
+		return ImageOwner()
+	}
 	if p.UserNS {
 		return -1
 	}
@@ -193,6 +207,9 @@ func (s *sandbox) release() {
 	}
 	if s.scratch != nil {
 		_ = s.scratch.remove() // likewise
+	}
+	if s.unuse != nil {
+		s.unuse()
 	}
 }
 

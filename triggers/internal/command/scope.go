@@ -63,14 +63,19 @@ func newScope(paths []string) *scope {
 // scopeOf returns the scope of a command. It fails if the command names a file that the sandbox
 // covers with one of its own directories: the program would get another file, or none.
 func scopeOf(spec *Spec, t *typed, binds []sandboxinit.Bind, call Call) (*scope, error) {
-	covering := slices.Clone(sandboxinit.OwnDirs)
+	covering := t.ownDirs()
 	for _, b := range binds {
 		covering = append(covering, b.Path)
 	}
 	call.Lock.Lock()
 	defer call.Lock.Unlock()
+	named := namedPaths(spec)
+	if t.isInImage() { // its arguments are paths of the container
+		named = append([]string{spec.Results}, t.mounted...)
+	}
+
 	var paths []string
-	for _, p := range namedPaths(spec) {
+	for _, p := range named {
 		if inside, ok := t.inWakefs(p); ok && !withinAny(p, spec.Paths) {
 			p = inside
 		}
@@ -96,6 +101,14 @@ func scopeOf(spec *Spec, t *typed, binds []sandboxinit.Bind, call Call) (*scope,
 	var err error
 	s.givens, err = statGivens(call.Host, append(paths, spec.From...))
 	return s, err
+}
+
+// ownDirs returns the directories of the view that the sandbox covers with its own. t may be nil.
+func (t *typed) ownDirs() []string {
+	if t.isInImage() {
+		return nil
+	}
+	return slices.Clone(sandboxinit.OwnDirs)
 }
 
 func (s *scope) add(p string) {

@@ -21,7 +21,15 @@ type typed struct {
 	savesOutput bool
 	hasProgram  func(name string) bool // reports whether its PATH leads to one on this node
 	layout
+
+	inImage bool     // it has no terminal, but runs in a container
+	mounted []string // the files and folders of wakefs that the container has
 }
+
+func (t *typed) isInImage() bool { return t != nil && t.inImage }
+
+// choosesModes reports whether the permissions that the command gives its results count.
+func (t *typed) choosesModes() bool { return t.inImage || t.Names != "" }
 
 // typedOf returns the terminal of a command, or nil if it has none.
 func typedOf(spec *Spec, call Call) (*typed, error) {
@@ -34,7 +42,7 @@ func typedOf(spec *Spec, call Call) (*typed, error) {
 
 	call.Lock.Lock()
 	defer call.Lock.Unlock()
-	t, err := overlay.LoadTerminal(call.Host, spec.Terminal, spec.Dir != "" && spec.Dir == spec.Results)
+	t, err := overlay.LoadTerminal(call.Host, spec.Terminal, spec.Dir != "" && spec.Dir == spec.Results && spec.Image == "")
 	if err != nil {
 		return nil, errRecord(spec.Terminal.Record, err)
 	}

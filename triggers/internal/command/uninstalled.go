@@ -63,7 +63,7 @@ type complaints struct {
 }
 
 func (c *complaints) scan(t *typed, output []byte) {
-	if t == nil || c.err != nil {
+	if t == nil || t.inImage || c.err != nil {
 		return
 	}
 

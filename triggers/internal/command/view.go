@@ -121,7 +121,7 @@ func newView(call Call, s *scope, spec *Spec, t *typed, owner uint32, binds []sa
 	if t != nil && t.Programs != "" {
 		v.addMountPoint(sandboxinit.Bind{Path: sandboxinit.MissingDir})
 	}
-	for _, dir := range sandboxinit.OwnDirs {
+	for _, dir := range t.ownDirs() {
 		v.addMountPoint(sandboxinit.Bind{Path: dir})
 	}
 	for _, b := range binds {

@@ -126,7 +126,8 @@ const openToExecute = 0x20
 // mayExecute reports whether a file can be executed. The mount allows that only for a program that
 // is kept in the file system, or that has the function's own files.
 func (v *view) mayExecute(n *node) bool {
-	return v.scope.program != "" || n.lowerEntry() != nil || script.Within(n.path(), wake.FilesDir) || v.layers.InState(n.path())
+	return v.scope.program != "" || v.typed.isInImage() ||
+		n.lowerEntry() != nil || script.Within(n.path(), wake.FilesDir) || v.layers.InState(n.path())
 }
 
 // reopen opens a file in the Host, in place of the handle that its node has.

@@ -27,7 +27,7 @@ const closedXattr = "user.wakefs.closed"
 
 // noteMode records the permissions that the program has chosen for a file or directory.
 func (v *view) noteMode(n *node, perm fs.FileMode) {
-	if !v.isStrict() || v.typed.Names == "" {
+	if !v.isStrict() || !v.typed.choosesModes() {
 		return
 	}
 
@@ -52,7 +52,7 @@ func (v *view) noteChosen(n *node, in *fuse.SetAttrIn) {
 			n.unchosen = n.attr.Mode.Perm()
 		}
 		// mv gives its copy the mode that it has already, while it is open.
-		if v.typed.Names != "" || perm != n.attr.Mode.Perm() || n.opens == 0 {
+		if v.typed.choosesModes() || perm != n.attr.Mode.Perm() || n.opens == 0 {
 			n.chosen.Mode = &perm
 		}
 		if mode&unix.S_ISGID != 0 && n.attr.Mode.IsDir() && n.created {

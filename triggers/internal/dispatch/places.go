@@ -245,7 +245,7 @@ func (d *Dispatcher) unrunnableLocked(n *run.NeededGrants, here []string) string
 
 // CouldRun reports whether a node has all that a version needs.
 func (d *Dispatcher) CouldRun(s *script.Spec) bool {
-	n := run.GrantsOfSpec(s.Version, s)
+	n := run.GrantsOfSpec(s.Version, s).WithoutImage()
 	if len(n.Grants) == 0 {
 		return true
 	}

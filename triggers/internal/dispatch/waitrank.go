@@ -50,7 +50,7 @@ func (d *Dispatcher) WaitsOf(inv *fs.Invocation) []wait.Wait {
 
 func isPostponed(w *sched.Wait, now int64) bool { return w.Until > now && !w.Cause.OfCluster() }
 
-// standstillLocked returns why no event of a function can run until a person acts.
+// standstillLocked returns why no event of a function can run until a person acts, or a node has its image.
 func (d *Dispatcher) standstillLocked(trigger string) (list []wait.Wait) {
 	t := d.mu.triggers[trigger]
 	if t.Disabled {
@@ -59,10 +59,15 @@ func (d *Dispatcher) standstillLocked(trigger string) (list []wait.Wait) {
 	if registry.IsMissing(&t) {
 		list = append(list, wait.Wait{Reason: wait.Reason{Cause: wait.NoScript}})
 	}
-	if why := d.whyUnrunnableLocked(trigger); why != "" {
-		list = append(list, wait.Wait{Reason: wait.Reason{Cause: wait.Grant, Detail: why}})
+
+	why := d.whyUnrunnableLocked(trigger)
+	if why == "" {
+		return list
 	}
-	return list
+	if w, ok := d.unpackingLocked(trigger); ok {
+		return append(list, w)
+	}
+	return append(list, wait.Wait{Reason: wait.Reason{Cause: wait.Grant, Detail: why}})
 }
 
 // timeOf converts a time by now to one by Options.Clock.

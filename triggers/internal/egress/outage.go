@@ -176,7 +176,7 @@ func (c *conn) watchTransfer(read bool, n int, err error) {
 		if timedOut && !answered {
 			outage = unreachable(server, noResponse)
 		}
-	case read && !mute && (err == io.EOF || len(c.scope.spec.Run) > 0):
+	case read && !mute && (err == io.EOF || c.scope.spec.RunsPrograms()):
 		// Many sessions end like this. The node also reads on after a program has said goodbye, to
 		// which a server may respond with a reset.
 	default:

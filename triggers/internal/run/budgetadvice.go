@@ -58,8 +58,12 @@ var commandCauses = map[string]string{
 
 // usualCause returns why functions usually exceed a budget, or "" if there is no such budget.
 func usualCause(name string, s *script.Spec) string {
-	runsPrograms := len(s.Run) > 0
+	runsPrograms := s.RunsPrograms()
 	switch {
+	case s.Image != nil && name == "memory":
+		return "a large file; what it writes outside its volumes counts too, unless --budget scratch=10GiB puts that on disk"
+	case s.Image != nil && name == "scratch":
+		return "it writes large files outside its volumes"
 	case s.FromCommand && commandCauses[name] != "":
 		return commandCauses[name]
 	case name == "cpu" && s.Compiled:

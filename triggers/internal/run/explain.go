@@ -34,7 +34,7 @@ func (f *facts) redact(v egress.Redactor) {
 // refused something. One of its programs may have ignored the error.
 func (a *attempt) overlookedRefusal() string {
 	refusal := a.host.Refusal()
-	if refusal == nil || a.facts.outcome.Failed() || len(a.prog.Spec.Run) == 0 {
+	if refusal == nil || a.facts.outcome.Failed() || !a.prog.Spec.RunsPrograms() {
 		return ""
 	}
 	return "wakefs: " + refusal.Error() + "\n"

@@ -23,6 +23,9 @@ func isFlag(grant string) bool { return strings.HasPrefix(grant, "--") }
 // flag.
 func isBuildGrant(grant string) bool { return strings.HasPrefix(grant, worker.GrantCompiled) }
 
+// isImageGrant reports whether a grant comes from an image that the node has unpacked.
+func isImageGrant(grant string) bool { return strings.HasPrefix(grant, worker.GrantImage) }
+
 // NeededGrants is what a version of a function requires of a node.
 type NeededGrants struct {
 	function string
@@ -64,7 +67,7 @@ func (n *NeededGrants) MetBy(granted []string) bool { return len(n.missing(grant
 func UpFlags(s *script.Spec) string { return flagsOf(GrantsOfSpec("", s).Grants) }
 
 func flagsOf(grants []string) string {
-	flags := slices.DeleteFunc(slices.Clone(grants), isBuildGrant)
+	flags := slices.DeleteFunc(slices.Clone(grants), func(g string) bool { return isBuildGrant(g) || isImageGrant(g) })
 	for i, g := range flags {
 		if !isFlag(g) {
 			flags[i] = "--allow-run " + g
@@ -89,6 +92,9 @@ func DescribeGrants(grants []string, conjunction string) string {
 			parts = append(parts, "run "+file)
 		case strings.HasPrefix(g, worker.GrantPath):
 			parts = append(parts, "show programs "+g[len(worker.GrantPath):])
+		case slices.ContainsFunc(grants, isImageGrant) && (g == worker.GrantLoopback || g == worker.GrantFiles):
+		case isImageGrant(g):
+			parts = append(parts, "run its image")
 		case g == worker.GrantLoopback:
 			parts = append(parts, "give programs a loopback network")
 		case g == worker.GrantScratch:
@@ -118,6 +124,30 @@ func (n *NeededGrants) Obstacle(granted []string) string {
 	return fmt.Sprintf("cannot %s: %s", DescribeGrants(missing[:1], "or"), failure(missing[0]))
 }
 
+// HasImage reports whether the function runs its command in an image.
+func (n *NeededGrants) HasImage() bool { return slices.ContainsFunc(n.Grants, isImageGrant) }
+
+// WithoutImage returns what the function needs before a node unpacks its image.
+func (n NeededGrants) WithoutImage() NeededGrants {
+	n.Grants = slices.DeleteFunc(slices.Clone(n.Grants), isImageGrant)
+	return n
+}
+
+// ImageState returns how far a node is from running a function that has an image.
+func (n *NeededGrants) ImageState(granted []string) worker.ImageState {
+	others := n.WithoutImage()
+	s, unpacks := worker.StateOfImage(granted, n.Grants[slices.IndexFunc(n.Grants, isImageGrant)], n.Owner)
+	switch failure := worker.SandboxFailure(granted); {
+	case failure != "":
+		return worker.ImageState{Failure: failure}
+	case !others.MetBy(granted):
+		return worker.ImageState{Failure: fmt.Sprintf("it does not allow the function; run %s on it", n.AllowCommand())}
+	case !unpacks:
+		return worker.ImageState{Failure: "its release of wakefs has no images; upgrade it"}
+	}
+	return s
+}
+
 // Advise says what to do if no node has all of the grants. anywhere is the grants of all nodes.
 func (n *NeededGrants) Advise(anywhere []string) string {
 	command, failure := n.AllowCommand(), worker.SandboxFailure(anywhere)
@@ -129,6 +159,8 @@ func (n *NeededGrants) Advise(anywhere []string) string {
 		return fmt.Sprintf("no single node may %s: run %s on a node", DescribeGrants(n.Grants, "and"), command)
 	case failure != "" && slices.ContainsFunc(missing, needsSandbox):
 		return fmt.Sprintf("no node can %s; on a node that allows programs: %s", DescribeGrants(missing, "or"), failure)
+	case len(missing) == 1 && isImageGrant(missing[0]):
+		return "no node has its image: see `wakefs function show`, which says why for each node"
 	case len(missing) == 1 && isBuildGrant(missing[0]):
 		return fmt.Sprintf("no node may %s: build it for the nodes' processor with their release of wakefs, "+
 			"and check that vm.memfd_noexec is below 2 there", DescribeGrants(missing, "or"))

@@ -56,7 +56,7 @@ func causeOf(err error) error {
 func tooLargeToSend(spec *script.Spec, cause error) CallEnd {
 	err := fmt.Errorf("it read or changed too many files to be committed from another node than the leader; "+
 		"split the work into several calls: %w", cause)
-	if len(spec.Run) > 0 || len(spec.TCP) > 0 {
+	if spec.RunsPrograms() || len(spec.TCP) > 0 {
 		return Failed(&FunctionError{Msg: err.Error(), Permanent: true})
 	}
 	return unfit(err)

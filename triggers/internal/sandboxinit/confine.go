@@ -80,7 +80,7 @@ func dropPrivileges(p *Plan) (hasLandlock bool, err error) {
 		hasLandlock, err = landlock()
 		return err
 	})
-	s.do("enable seccomp", func() error { return confine.Seccomp(filter(p.Network.Loopback), 0) })
+	s.do("enable seccomp", func() error { return confine.Seccomp(append(containerRules(p), filter(p.Network.Loopback)...), 0) })
 	return hasLandlock, s.err
 }
 

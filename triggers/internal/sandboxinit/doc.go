@@ -4,7 +4,7 @@
 //
 //   - protocol.go: what it exchanges with the node
 //   - init.go: its start, and running a job; leftovers.go, discarded.go: what a job leaves
-//   - rootdir.go, machine.go, home.go, network.go: building the sandbox
+//   - rootdir.go, machine.go, home.go, network.go: building the sandbox; image.go: a container
 //   - confine.go, seccomp*.go: dropping its privileges; chown.go: owners in a user namespace
 //   - watched.go: the mounts by which the node notices refused writes and missing programs
 //   - residue.go: the check between two jobs; warm.go, warm.py: forking Python

@@ -33,7 +33,7 @@ func init() {
 
 	var r runner
 	if err := r.build(); err != nil {
-		result := Message{Done: true, Sandbox: true}
+		result := Message{Done: true, Sandbox: !errors.As(err, new(volumeError))}
 		result.fail(err)
 		_ = result.send() // the node notices the exit too
 		os.Exit(1)
@@ -49,6 +49,7 @@ type runner struct {
 	traits   Message  // its Landlock, LowPIDs and Unwatched hold for every job
 	pristine *residue // nil if it cannot be read
 	warm     warmStart
+	view     uint64 // its device
 }
 
 func (r *runner) build() (err error) {
@@ -62,7 +63,7 @@ func (r *runner) build() (err error) {
 	if err := decodeFile(fdPlan, &r.plan); err != nil {
 		return fmt.Errorf("read the plan: %w", err)
 	}
-	if err := buildRoot(&r.plan, &r.traits); err != nil {
+	if r.view, err = buildRoot(&r.plan, &r.traits); err != nil {
 		return err
 	}
 	if err := r.plan.Network.build(); err != nil {
@@ -71,7 +72,7 @@ func (r *runner) build() (err error) {
 	if r.traits.Landlock, err = dropPrivileges(&r.plan); err != nil {
 		return err
 	}
-	if r.plan.UserNS {
+	if r.plan.UserNS && r.plan.Image == nil {
 		_ = forwardChown(uint32(r.plan.UID)) // below another listener, chown reports EINVAL itself
 	}
 	r.pristine = readResidue()
@@ -111,12 +112,14 @@ func (r *runner) run(file int, streams []int, result *Message) error {
 	}
 
 	if result.Status, err = child.wait(); err == nil {
-		result.Killed, err = awaitLeftovers(child, j.AwaitJobs && result.Status == 0)
+		result.Killed, err = awaitLeftovers(child, r.view, j.AwaitJobs && result.Status == 0)
 	}
 	if err != nil {
 		return fmt.Errorf("wait for %s: %w", j.File, err)
 	}
-	result.Discarded = findDiscarded(r.plan.Binds, j.HomeFiles)
+	if r.plan.Image == nil { // the node looks into the upper layer of a container
+		result.Discarded = findDiscarded(r.plan.Binds, j.HomeFiles)
+	}
 	return nil
 }
 
@@ -126,6 +129,11 @@ func (r *runner) start(file int, j *Job, streams []int, result *Message) (child,
 	}
 	if err := furnish(j.HomeFiles); err != nil {
 		return nil, fmt.Errorf("fill the home folder: %w", err)
+	}
+	if r.plan.Image != nil {
+		if err := j.findInImage(); err != nil {
+			return nil, err
+		}
 	}
 
 	earlier := r.warm.parent

@@ -81,13 +81,13 @@ func reapAll() (alone bool, err error) {
 }
 
 // awaitLeftovers returns once no process of a job is left, with those that it had to kill.
-func awaitLeftovers(c child, awaitJobs bool) (killed Leftovers, err error) {
+func awaitLeftovers(c child, view uint64, awaitJobs bool) (killed Leftovers, err error) {
 	lastWriter := time.Now()
 	for isKilled := false; ; {
 		if alone, err := c.isAlone(leftoverPoll); alone || err != nil {
 			return killed, err
 		}
-		if isViewWritten() {
+		if isViewWritten(view) {
 			lastWriter = time.Now()
 		}
 
@@ -145,11 +145,7 @@ func readProcess(file string) (p process, ok bool) {
 
 // isViewWritten reports whether a process of the sandbox has a file of the view open for writing.
 // It skips the processes and descriptors that end meanwhile.
-func isViewWritten() bool {
-	var root unix.Stat_t
-	if unix.Stat("/", &root) != nil {
-		return false // the view has failed, and the command with it
-	}
+func isViewWritten(view uint64) bool {
 	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/*") // the pattern is valid
 	for _, name := range descriptors {
 		link, err := os.Lstat(name) // its mode shows how the file is open
@@ -157,7 +153,7 @@ func isViewWritten() bool {
 			continue
 		}
 		var file unix.Stat_t
-		if unix.Stat(name, &file) == nil && file.Dev == root.Dev {
+		if unix.Stat(name, &file) == nil && file.Dev == view {
 			return true
 		}
 	}

@@ -19,6 +19,8 @@ const (
 
 	fdNode = 3 // a socket to the node, which closes it to end the sandbox
 	fdPlan = 4 // a file with the plan
+
+	fdTree, fdScratch = 5, 6 // see Image.IsForeign
 )
 
 // Plan is what an init process builds.
@@ -33,6 +35,7 @@ type Plan struct {
 	ExecView   bool   // files of the view can be executed, as far as it allows
 	Network    Network
 	PIDStart   PIDStart
+	Image      *Image // nil unless the sandbox is a container; see image.go
 
 	Users, Groups string   // further lines for /etc/passwd and /etc/group
 	Watched       []string // the paths in Binds that the node serves; see watched.go

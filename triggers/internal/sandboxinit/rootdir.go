@@ -56,51 +56,53 @@ type rootBuilder struct {
 	trees map[string]int // detached copies of the machine's mounts, by path
 }
 
-// buildRoot replaces the root directory of the init process with that of the sandbox. It notes in
-// lacks what the machine does not allow.
-func buildRoot(p *Plan, lacks *Message) error {
-	b := rootBuilder{trees: map[string]int{}}
+// newRootBuilder takes the first steps, while the machine's root is in place.
+func newRootBuilder() *rootBuilder {
+	b := &rootBuilder{trees: map[string]int{}}
 	unix.Umask(0o022)
 	b.do("make the mounts private", func() error { return unix.Mount("", "/", "", unix.MS_PRIVATE|unix.MS_REC, "") })
+	b.do("set the host name", func() error { return unix.Sethostname([]byte(hostName)) })
+	// The OOM killer should prefer programs to the node, because a function can be retried.
+	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
+
+	for _, dev := range devices {
+		b.detach(dev, dev, true, unix.MOUNT_ATTR_RDONLY|unix.MOUNT_ATTR_NOEXEC)
+	}
+	return b
+}
+
+const hostName = "wakefs"
+
+func hostsText(p *Plan) string { return "127.0.0.1 localhost " + hostName + "\n" + p.Network.Hosts }
+
+// buildRoot replaces the root directory of the init process with that of the sandbox, and returns
+// the device of the view. It notes in lacks what the machine does not allow.
+func buildRoot(p *Plan, lacks *Message) (view uint64, err error) {
+	if p.Image != nil {
+		return buildContainer(p, lacks)
+	}
+
+	b := newRootBuilder()
 	// Copy these first, since newRoot may hide them.
 	for _, m := range p.Binds {
 		if m.Link == "" {
 			b.detach(m.Path, cmp.Or(m.Target, m.Path), m.Target == "", unix.MOUNT_ATTR_RDONLY|unix.MOUNT_ATTR_NODEV)
 		}
 	}
-	for _, dev := range devices {
-		b.detach(dev, dev, true, unix.MOUNT_ATTR_RDONLY|unix.MOUNT_ATTR_NOEXEC)
-	}
 	if p.Scratch != "" {
 		b.detach("/tmp", p.Scratch, true, unix.MOUNT_ATTR_NODEV)
 	}
 	b.do("mount FUSE", func() error { return mountView(p.ExecView) })
-	b.mount("/proc", "proc", unix.MS_NOEXEC, "")
-	b.do("choose the process IDs", func() error {
-		if err := p.PIDStart.apply(newRoot + "/proc"); err != nil { // not every kernel has the file
-			lacks.LowPIDs = err.Error()
-		}
-		return nil
-	})
-	b.mount("/proc", "", unix.MS_REMOUNT|unix.MS_RDONLY|unix.MS_NOEXEC, "")
-	b.mount("/dev", "tmpfs", unix.MS_NOEXEC, "size=1m,mode=755")
+	b.mountProcAndDev(p, lacks)
 	b.mountTmp(p)
 	b.mount("/etc", "tmpfs", unix.MS_NOEXEC, "size=1m,mode=755")
 	for _, m := range p.Binds {
 		b.attach(m)
 	}
-	for _, dev := range devices {
-		b.attach(Bind{Path: dev, File: true})
-	}
-	for name, target := range map[string]string{
-		"fd": "/proc/self/fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2",
-	} {
-		b.attach(Bind{Path: "/dev/" + name, Link: target})
-	}
 	files := map[string]string{
 		"/etc/passwd": fmt.Sprintf("%s:x:%d:%[2]d::%s:/bin/false\n", p.User, p.UID, p.Home) + p.Users,
 		"/etc/group":  fmt.Sprintf("%s:x:%d:\n", p.User, p.UID) + p.Groups,
-		"/etc/hosts":  "127.0.0.1 localhost wakefs\n" + p.Network.Hosts,
+		"/etc/hosts":  hostsText(p),
 	}
 	if p.Network.Loopback {
 		files["/etc/nsswitch.conf"] = "hosts: files\n" // there is no DNS
@@ -118,29 +120,66 @@ func buildRoot(p *Plan, lacks *Message) error {
 	}
 	b.mount("/dev", "", remountReadOnly, "")
 	b.mount("/etc", "", remountReadOnly, "")
-	b.do("set the host name", func() error { return unix.Sethostname([]byte("wakefs")) })
-	// The OOM killer should prefer programs to the node, because a function can be retried.
-	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
 	b.do("change the root directory", func() error { return changeRootWatching(p.Watched) })
 	b.do("pass /proc and /dev/shm to the node", func() error {
-		proc, err := unix.Open("/proc", unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
-		if err != nil {
-			return err
-		}
-		defer unix.Close(proc)
 		tmp, err := unix.Open("/dev/shm", unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 		if err != nil {
 			return err
 		}
 		defer unix.Close(tmp)
-		return Message{}.send(proc, tmp)
+		return sendDirs(tmp)
 	})
-	return b.err
+	if b.err != nil {
+		return 0, b.err
+	}
+	return deviceOf("/")
+}
+
+func deviceOf(dir string) (uint64, error) {
+	var st unix.Stat_t
+	err := unix.Stat(dir, &st)
+	return st.Dev, err
+}
+
+// sendDirs gives the node the sandbox's /proc, and the directory of the files that it has in memory.
+func sendDirs(memory int) error {
+	proc, err := unix.Open("/proc", unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(proc)
+	return Message{}.send(proc, memory)
+}
+
+// mountProcAndDev leaves /dev writable.
+func (b *rootBuilder) mountProcAndDev(p *Plan, lacks *Message) {
+	b.mount("/proc", "proc", unix.MS_NOEXEC, "")
+	b.do("choose the process IDs", func() error {
+		if err := p.PIDStart.apply(newRoot + "/proc"); err != nil { // not every kernel has the file
+			lacks.LowPIDs = err.Error()
+		}
+		return nil
+	})
+	b.mount("/proc", "", unix.MS_REMOUNT|unix.MS_RDONLY|unix.MS_NOEXEC, "")
+
+	b.mount("/dev", "tmpfs", unix.MS_NOEXEC, "size=1m,mode=755")
+	for _, dev := range devices {
+		b.attach(Bind{Path: dev, File: true})
+	}
+	for name, target := range map[string]string{
+		"fd": "/proc/self/fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2",
+	} {
+		b.attach(Bind{Path: "/dev/" + name, Link: target})
+	}
+}
+
+func memoryOptions(p *Plan) string {
+	return fmt.Sprintf("size=%d,nr_inodes=%d,mode=1777", p.TmpSize, max(1024, p.TmpSize/4096))
 }
 
 // mountTmp mounts /tmp and /dev/shm. They are the same memory, unless there is scratch space.
 func (b *rootBuilder) mountTmp(p *Plan) {
-	memory := fmt.Sprintf("size=%d,nr_inodes=%d,mode=1777", p.TmpSize, max(1024, p.TmpSize/4096))
+	memory := memoryOptions(p)
 	if p.Scratch == "" {
 		b.mount("/tmp", "tmpfs", 0, memory)
 		b.attach(Bind{Path: "/dev/shm", Link: "/tmp"})
@@ -211,7 +250,7 @@ func makeMountPoint(m Bind) error {
 }
 
 func (b *rootBuilder) mount(at, kind string, flags uintptr, options string) {
-	b.do("mount "+at, func() error {
+	b.do("mount "+cmp.Or(at, kind), func() error {
 		return unix.Mount(kind, newRoot+at, kind, flags|unix.MS_NOSUID|unix.MS_NODEV, options)
 	})
 }

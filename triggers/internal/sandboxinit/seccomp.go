@@ -79,6 +79,38 @@ var privilegedCalls = []uint32{
 const namespaceFlags = unix.CLONE_NEWNS | unix.CLONE_NEWCGROUP | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC |
 	unix.CLONE_NEWUSER | unix.CLONE_NEWPID | unix.CLONE_NEWNET
 
+// identityCalls change the IDs of a process.
+var identityCalls = []uint32{
+	unix.SYS_SETUID, unix.SYS_SETGID, unix.SYS_SETREUID, unix.SYS_SETREGID, unix.SYS_SETRESUID, unix.SYS_SETRESGID,
+	unix.SYS_SETGROUPS,
+}
+
+// containerRules precede the filter. A container has one user, so what an entry script does to get
+// to another succeeds, and changes nothing.
+func containerRules(p *Plan) (rules []bpf.Instruction) {
+	if p.Image == nil {
+		return nil
+	}
+
+	calls := slices.Clone(identityCalls)
+	for _, c := range chownCalls {
+		calls = append(calls, c.number)
+	}
+	for _, call := range calls {
+		rules = append(rules, bpf.JumpIf{Cond: bpf.JumpEqual, Val: call, SkipFalse: 1}, bpf.RetConstant{Val: unix.SECCOMP_RET_ERRNO})
+	}
+
+	// su, sudo and usermod abort unless the kernel seems to have no audit.
+	return append(rules,
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.SYS_SOCKET, SkipFalse: 6},
+		confine.LoadArgument(0),
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.AF_NETLINK, SkipFalse: 3},
+		confine.LoadArgument(2),
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.NETLINK_AUDIT, SkipFalse: 1},
+		bpf.RetConstant{Val: unix.SECCOMP_RET_ERRNO | uint32(unix.EPROTONOSUPPORT)},
+		confine.LoadNumber())
+}
+
 // filter returns the seccomp program. It allows Unix sockets, and TCP over IPv4 if tcp is set.
 func filter(tcp bool) []bpf.Instruction {
 	allow := bpf.RetConstant{Val: unix.SECCOMP_RET_ALLOW}

@@ -20,6 +20,8 @@ func (r Reason) Text() string {
 		return "it waits until the function's script is back"
 	case Save:
 		return "it waits until the saved script is live or refused"
+	case Image:
+		return r.withDetail("it waits for its image")
 
 	case Node:
 		return "it waits for a node that has its programs"

@@ -19,6 +19,7 @@ const (
 	Grant    Cause = "grant"  // no node can run it; Detail says why, and what to do
 	Outage   Cause = "outage" // sums up its waits for a Server; Detail names the server
 	Save     Cause = "save"   // the deployment of a saved script
+	Image    Cause = "image"  // which a node is unpacking; Detail says how far that is
 )
 
 // The causes that a call has met. Detail is the error.

@@ -273,6 +273,10 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 	if d.Refused != "" {
 		fmt.Fprintf(out, "\nthe newest save was refused:\n  %s\n", strings.ReplaceAll(d.Refused, "\n", "\n  "))
 	}
+	if len(d.ImageOnNodes) > 0 {
+		fmt.Fprintln(out)
+		printImageOnNodes(out, d.ImageOnNodes)
+	}
 	if d.Unrunnable != "" {
 		fmt.Fprintf(out, "\n%s\n", unrunnableText(d.Name, d.Unrunnable))
 	}
@@ -293,7 +297,7 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 
 // shownRights has the labels of those lines of a review that printFunction does not make itself.
 var shownRights = map[string]string{
-	"loopback": "loopback", "files": "files", "reads": "may read", "writes": "may write",
+	"image": "image", "loopback": "loopback", "files": "files", "reads": "may read", "writes": "may write",
 	"usage": "usage", "history": "history", "parameter": "parameter",
 }
 

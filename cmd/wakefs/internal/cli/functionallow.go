@@ -98,6 +98,11 @@ func (c *allowCommand) allow(cmd *cobra.Command, name string) (err error) {
 	if programs.Error != "" && hasKind(q.Rights, admin.GrantRun, admin.GrantRunFiles) {
 		return fmt.Errorf("no program can run on this node: %s", programs.Error)
 	}
+	if hasKind(q.Rights, admin.GrantRunFiles) {
+		if err := requireImage(cmd.Context(), out, name); err != nil {
+			return err
+		}
+	}
 
 	printExisting(cmd.Context(), out, &plan.Function)
 	return nil
@@ -173,7 +178,7 @@ func rightLine(r admin.Right) install.Line {
 	line := install.Line{What: string(r.Kind), Text: r.Value}
 	switch {
 	case r.Kind == admin.GrantRunFiles:
-		line.Text = "compiled functions, and programs that are kept in wakefs"
+		line.Text = "compiled functions, and programs and images that are kept in wakefs"
 	case r.Kind == admin.GrantLoopback:
 		line.Text = "a network within the sandbox"
 	case r.Target != "" && r.Target != r.Value:

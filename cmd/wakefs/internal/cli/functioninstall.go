@@ -268,9 +268,16 @@ func (o *installation) upgradeIfRepeated(cmd *cobra.Command) error {
 func (o *installation) finish(cmd *cobra.Command, plan *admin.Installed) error {
 	switch {
 	case o.dryRun:
+		return nil
 	case o.allow:
 		return (&allowCommand{yes: o.yes}).allow(cmd, plan.Name)
-	case plan.New:
+	case o.into == "" && hasImage(&o.request):
+		if _, err := awaitImage(cmd.Context(), cmd.OutOrStdout(), plan.Name); err != nil {
+			return err
+		}
+	}
+
+	if plan.New {
 		d, err := call(cmd.Context(), admin.ShowFunction, admin.FunctionRequest{Trigger: plan.Name, Brief: true})
 		if err == nil { // it is installed in any case
 			printExisting(cmd.Context(), cmd.OutOrStdout(), &d.Function)

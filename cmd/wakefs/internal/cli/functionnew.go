@@ -57,6 +57,10 @@ A call fails if it reads a file of this folder or of your home folder that has n
 Then add --with NAME to bring that, or --without NAME to begin without it. What the command writes
 beside its script and into its home folder is there at its next call.
 
+With --image the command runs in a container instead, as with "docker run --rm --network none", and
+gets nothing of this terminal. The container has --in and --out at their paths in wakefs, and each
+--volume. Its changes to those are the call's results, and all other changes are discarded.
+
 With --needs the function waits for further files in the folder of the one that has arrived. {name}
 is that file's name, {stem} is the name without its ending, and . is the whole folder.
 
@@ -74,11 +78,17 @@ changed for the time of --settle. {file} and {dir} are then that folder.`,
 
   wakefs function new pack --match '*.d/' --settle 10m -- tar -C {dir} -cf {out}/{stem}.tar .
 
+  wakefs function new pdf --image mnt/images/pandoc.tar --in /notes --out /pdf \
+      --volume {dir}:/data -- {name} -o {out}/{stem}.pdf
+
   wakefs function new nightly --every '0 3 * * *' --in /logs --match '*.log' -- gzip {file}`,
 		Args: args(nameAndCommand),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			name := a[0]
-			if around.Script != "" || len(a) > 1 {
+			if err := checkImageFlags(cmd, &around); err != nil {
+				return err
+			}
+			if around.Script != "" || around.Image != "" || len(a) > 1 {
 				around.Name, around.Command = wrap.NameFor(name), a[1:]
 				return wrapCommand(cmd, around)
 			}
@@ -141,6 +151,7 @@ var commandFlagGroups = []struct{ heading, flags string }{
 	{"The files of a command", "in match settle every done failed ignore-handled"},
 	{"Its results", "out stdout flat expect append"},
 	{"What else it uses", "with without home env secret read write server loopback"},
+	{"Its container", "image volume entrypoint workdir"},
 	{"Its speed and limits", "warm concurrency budget"},
 }
 

@@ -30,6 +30,10 @@ func refreshWrapped(log io.Writer, function string) error {
 		return nil
 	}
 
+	if origin.Archive != nil {
+		return refreshImage(log, origin)
+	}
+
 	scripts, data := origin.Changed()
 	scripts = append(scripts, origin.Redirected()...) // an old link is as wrong as an old script
 	changed := slices.Concat(scripts, data)

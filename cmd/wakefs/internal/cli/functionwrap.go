@@ -40,6 +40,10 @@ func commandFlags(o *wrap.Options) *pflag.FlagSet {
 	f.StringArrayVar(&o.Read, "read", nil, "a further folder in wakefs that the command reads")
 	f.StringArrayVar(&o.Write, "write", nil, "a further folder in wakefs that the command changes")
 	f.StringSliceVar(&o.Budget, "budget", nil, "the limits for one file, such as memory=4GiB,cpu=1h,wall=1h")
+	f.StringVar(&o.Image, "image", "", "run the command in a container image: an archive in wakefs, from docker save")
+	f.StringArrayVar(&o.Volumes, "volume", nil, "FOLDER:PATH[:ro] gives the container a folder of wakefs, {dir} or {out} at that path")
+	f.String("entrypoint", "", "the program to run in place of the image's ENTRYPOINT; '' for none")
+	f.StringVar(&o.Workdir, "workdir", "", "the current folder in the container, in place of the image's WORKDIR")
 	f.BoolVar(&o.Warm, "warm", false, "make the imports of a script in Python once, and fork it for each file")
 	f.StringArrayVar(&o.Append, "append", nil, "a file that the command only appends to, so that calls need not take turns")
 	f.IntVar(&o.Concurrency, "concurrency", 0,
@@ -158,6 +162,9 @@ func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 		fmt.Fprintf(out, "%s has private copies of: %s; they go wherever you publish the function\n", f.Record, someNames(f.Copied))
 	}
 	printTooLarge(out, f)
+	if f.Image != nil {
+		fmt.Fprintf(out, "its image: %s; keep that file as it is\n", readable(f.Image.String()))
+	}
 	fmt.Fprintf(out, "it runs: %s\n", wrap.ShellLine(f.Command))
 	if o.Script != "" {
 		fmt.Fprintln(out, "for another command, repeat this with -- COMMAND in place of --run")
@@ -169,7 +176,7 @@ func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 	if f.Printed != "" {
 		fmt.Fprintf(out, "the script takes no folder for its results, so what it prints becomes %s\n",
 			path.Join(o.Out, "FILE"+f.Printed))
-	} else if o.Stdout == "" && !strings.Contains(strings.Join(f.Command, " "), "{out}") {
+	} else if o.Stdout == "" && !strings.Contains(strings.Join(slices.Concat(f.Command, o.Volumes), " "), "{out}") {
 		fmt.Fprintln(out, "what it prints goes to the log; to keep that, add --stdout '{out}/{name}.txt'")
 	}
 	if len(f.Keeps) > 0 && !f.InResults {

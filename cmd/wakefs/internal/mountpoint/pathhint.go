@@ -2,8 +2,10 @@ package mountpoint
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -59,6 +61,25 @@ func (t Table) Locate(name string) (inside, mountPoint string) {
 		}
 	}
 	return "", ""
+}
+
+// Spell returns the host path at which a mount point shows a path of wakefs, or "" if it does not.
+func (t Table) Spell(mountPoint, inside string) string {
+	below, err := filepath.Rel(t[mountPoint], inside)
+	if err != nil || !filepath.IsLocal(below) {
+		return ""
+	}
+	return filepath.Join(mountPoint, below)
+}
+
+// Find returns the host path of an existing file of wakefs in the first mount that has it, or "".
+func (t Table) Find(inside string) string {
+	for _, mountPoint := range slices.Sorted(maps.Keys(t)) {
+		if _, err := os.Stat(t.Spell(mountPoint, inside)); err == nil {
+			return t.Spell(mountPoint, inside)
+		}
+	}
+	return ""
 }
 
 // Split divides a host path into the local mount point of wakefs that contains it and the path

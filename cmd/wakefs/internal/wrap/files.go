@@ -437,5 +437,10 @@ func (b *builder) finishFiles() error {
 
 	b.warnOfVenvs()
 	b.warnOfKeys()
-	return b.writeRecord()
+	if err := b.writeRecord(); err != nil {
+		return err
+	}
+
+	b.warnOfMachine()
+	return nil
 }

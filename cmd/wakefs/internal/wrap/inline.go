@@ -70,7 +70,10 @@ func is(pattern, word string) bool {
 const launchers = `env|timeout|time|nice|ionice|nohup|stdbuf|flock|xargs|find|busybox|xvfb-run|uv|poetry|conda`
 
 // inlineCode returns the language of each word that is code, by its index.
-func inlineCode(command []string) map[int]*language {
+func inlineCode(command []string) map[int]*language { return codeIn(command, false) }
+
+// codeIn is inlineCode. mayLaunch says that any program may be a launcher.
+func codeIn(command []string, mayLaunch bool) map[int]*language {
 	found := map[int]*language{}
 	for start, word := range command {
 		for i := range languages {
@@ -79,7 +82,7 @@ func inlineCode(command []string) map[int]*language {
 				return found
 			}
 		}
-		if !is(launchers, path.Base(command[0])) {
+		if !mayLaunch && !is(launchers, path.Base(command[0])) {
 			break
 		}
 	}

@@ -114,7 +114,7 @@ func (b *builder) checkLine() error {
 		return usagef("the command begins with %s; name the program first, as in: -- gzip -k {file}", ShellWord(program))
 	}
 
-	code := inlineCode(b.Command)
+	code := codeIn(b.Command, b.Image != nil) // an entry script may start the rest
 	for i, word := range b.Command {
 		found := placeholdersIn(word)
 		switch {
@@ -136,7 +136,7 @@ func (b *builder) checkLine() error {
 		}
 	}
 
-	if len(placeholdersIn(strings.Join(slices.Concat(b.Command, b.o.Env), " "))) == 0 {
+	if len(placeholdersIn(strings.Join(slices.Concat(b.Command, b.o.Env, b.o.Volumes, []string{b.o.Workdir}), " "))) == 0 {
 		b.warn("the command has no {file} or {dir}, so it does not know which file has arrived")
 	}
 	return nil

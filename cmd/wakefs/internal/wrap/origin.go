@@ -30,6 +30,7 @@ type Origin struct {
 	Links    map[string]string // the folder of wakefs to which each local path has led
 	Named    []string          // the local paths that the user has named
 	Listings map[string]string // a checksum of the names in each directory with Sources
+	Archive  *Archive          // nil without an image
 
 	Format    int    // 0 up to release 0.9.0
 	Variables string // a checksum of those that decide what the function gets
@@ -44,8 +45,11 @@ var decisive = strings.Fields(`HOME PATH TZ VIRTUAL_ENV CONDA_PREFIX LD_LIBRARY_
 	NODE_PATH PERL5LIB RUBYLIB GEM_HOME GEM_PATH R_LIBS R_LIBS_USER PYENV_VERSION`)
 
 func variablesOf(o *Options) string {
-	all := terminalVariables()
-	for _, name := range slices.Concat(decisive, o.Env) {
+	all, names := terminalVariables(), slices.Concat(decisive, o.Env)
+	if o.Image != "" {
+		all, names = nil, o.Env
+	}
+	for _, name := range names {
 		all = append(all, os.Getenv(name))
 	}
 	return checksum(strings.Join(all, "\x00"))
@@ -62,7 +66,7 @@ func (f *Function) writeOrigin() (err error) {
 	for name, local := range f.origins {
 		o.Copies[local] = name
 	}
-	o.Links = f.links()
+	o.Links, o.Archive = f.links(), f.archive
 	o.Named, o.Listings = f.named, listingsOf(f.sources)
 	if o.Dir, err = os.Getwd(); err != nil {
 		return err

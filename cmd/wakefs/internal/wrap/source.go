@@ -48,10 +48,15 @@ func (b *builder) source() (string, error) {
 		packageName = b.o.Name
 	}
 
+	zone := "" // an image has its own
+	if b.Image == nil || b.o.takesZone() {
+		zone = b.localZone()
+	}
+
 	var text bytes.Buffer
 	err := functionTemplate.Execute(&text, map[string]any{
 		"O": b.o, "F": b.Function, "Directives": b.directives(), "Subfolders": subfolders, "Shared": shared,
-		"RuleStart": b.o.ruleStart(), "Zone": b.localZone(), "Env": b.variables(), "Volumes": b.volumes, "Package": packageName,
+		"RuleStart": b.o.ruleStart(), "Zone": zone, "Env": b.variables(), "Volumes": b.volumes, "Package": packageName,
 		"Match": strings.TrimPrefix(script.SplitRule("/" + b.o.Match)[0], "/"),
 	})
 	if err != nil {
@@ -63,6 +68,9 @@ func (b *builder) source() (string, error) {
 
 // variables returns the command's environment, apart from the time zone and the secrets.
 func (b *builder) variables() []string {
+	if b.Image != nil {
+		return b.o.Env
+	}
 	return slices.Concat(terminalVariables(), b.env.variables(), b.o.Env)
 }
 
@@ -74,17 +82,24 @@ func (b *builder) directives() (lines []string) {
 		}
 	}
 
-	written := []string{"${In}", "${Out}", "${State}"}
+	written := []string{"${In}", "${Out}"}
+	if b.Image == nil {
+		written = append(written, "${State}")
+	}
 	if b.o.Done != "" {
 		written = append(written, "${Done}")
 	}
 	if b.o.Failed != "" {
 		written, lines = append(written, "${Failed}"), append(lines, "failures")
 	}
-	// One glob has both parts of the record, since each glob must match a file.
-	records := "{" + b.Record + "," + b.record.Names + "}"
-	lines = append(lines, "files "+strings.Join(append(mapped(b.declared, literalGlob), records), " "))
-	add("allow run", script.QuotePath, b.program)
+	if b.Image != nil {
+		add("image", script.QuotePath, b.Image.Path, b.Image.Digest)
+	} else {
+		// One glob has both parts of the record, since each glob must match a file.
+		records := "{" + b.Record + "," + b.record.Names + "}"
+		lines = append(lines, "files "+strings.Join(append(mapped(b.declared, literalGlob), records), " "))
+		add("allow run", script.QuotePath, b.program)
+	}
 	add("allow path", script.QuotePath, b.NodePaths...)
 	add("allow read", script.QuotePath, b.o.Read...)
 	add("allow write", script.QuotePath, append(written, b.o.Write...)...)

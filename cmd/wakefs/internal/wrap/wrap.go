@@ -59,6 +59,12 @@ type Options struct {
 	Warm        bool     // see wake.Terminal
 	Append      []string // the files that the command only appends to
 
+	// These are for a command in a container; see image.go.
+	Image      string   // the path of its archive
+	Volumes    []string // FOLDER:PATH, or FOLDER:PATH:ro
+	Entrypoint *string  // nil for that of the image
+	Workdir    string
+
 	// FromRoot gives the command the paths from the root of wakefs, as releases up to 0.9.0 did.
 	FromRoot bool
 }
@@ -78,6 +84,7 @@ type Function struct {
 	Record    string            // the file among Files that describes the terminal
 	Keeps     []string          // those globs of the record that look like names of files
 	Options   Options           // with the paths that it has in wakefs
+	Image     *script.Image     // nil if the command is one of this machine
 	Shared    []string          // the results whose names are the same for every input
 
 	// Copied are the paths that the record holds, and TooLarge those that a script mentions and
@@ -92,6 +99,7 @@ type Function struct {
 	sources map[string]string // see Origin
 	mounts  []string          // likewise
 	volumes []wake.Volume
+	archive *Archive                 // nil without an image
 	named   []string                 // local paths that the user has named
 	origins map[string]string        // the local path of each name that was added
 	modes   map[string]iofs.FileMode // of the copies
@@ -144,12 +152,14 @@ func New(o Options) (*Function, error) {
 		b.checkLine, b.addProgram, b.addArguments, b.addWith, b.addSettings, b.checkWarm, b.checkAppends,
 		b.addImplied, b.addCalled, b.env.useActive, b.finishFiles,
 	}
+	if o.Image != "" {
+		steps = b.imageSteps()
+	}
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return nil, err
 		}
 	}
-	b.warnOfMachine()
 
 	if b.Files[o.Name+".go"], err = b.source(); err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
@@ -61,6 +62,8 @@ type Parts struct {
 	Output    *triggers.Log
 	Sandbox   func() ([]string, error) // returns the layers of the workers' sandbox
 	Programs  func() admin.Programs
+	// LookForImages is triggers.ImageKeeper.Look.
+	LookForImages func(context.Context)
 
 	S3Keys     *accesskey.Ring
 	S3Endpoint string  // empty if the node does not serve S3
@@ -91,6 +94,7 @@ func (s *Server) Bind(p Parts) {
 		canFetch: p.Offsite.CanFetch, hasMoved: p.Offsite.HasMoved,
 	}
 	s.grants = grantHandlers{store: p.Grants, peers: p.Peers, programs: p.Programs, routes: s.calls(), log: p.Log}
+	s.grants.lookForImages = p.LookForImages
 	s.history = historyHandlers{meta: p.Meta, session: p.Session, reporter: &s.reporter}
 	s.links = linkHandlers{links: p.Links}
 	s.logs = logHandlers{session: p.Session, output: p.Output, router: p.Router, peers: p.Peers, log: p.Log}

@@ -33,6 +33,8 @@ type grantHandlers struct {
 	programs func() admin.Programs
 	routes   map[string]call // for the calls that go to the leader
 	log      *slog.Logger
+
+	lookForImages func(context.Context) // see triggers.ImageKeeper.Look
 }
 
 // forOperator restricts a handler to those who could change the node's flags.
@@ -95,6 +97,7 @@ func (h *grantHandlers) add(ctx context.Context, q admin.GrantRequest) (admin.Pr
 	}
 
 	programs := h.programs()
+	h.lookForImages(ctx)
 	h.notifyLeader(ctx)
 	return programs, nil
 }

@@ -307,6 +307,7 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 			d.Params, d.Rights = spec.Params, install.Describe(spec, t.Owner.UID)
 		}
 	}
+	d.ImageOnNodes = h.dispatcher().ImageOnNodes(t.Name)
 	d.Installed, _ = h.installer.Origin(ctx, &t, d.Files) // the rest is worth showing without it
 	if triggers.HasScript(&t) {
 		if d.Script, err = h.session.Path(ctx, t.Source); err != nil && fs.KindOf(err) != fs.KindNotFound {

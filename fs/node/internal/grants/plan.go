@@ -25,7 +25,7 @@ func AskedBy(spec *script.Spec, owner uint32) (rights []admin.Right) {
 	for _, at := range spec.NodePaths {
 		rights = append(rights, admin.Right{Kind: admin.GrantPath, Value: at, User: owner})
 	}
-	if spec.Compiled || slices.ContainsFunc(spec.Run, script.IsProgramFile) {
+	if spec.Compiled || spec.Image != nil || slices.ContainsFunc(spec.Run, script.IsProgramFile) {
 		add(admin.GrantRunFiles, "")
 	}
 	if spec.Loopback {

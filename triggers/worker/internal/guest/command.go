@@ -100,6 +100,7 @@ func (h *client) sendTerminal(t *wake.Terminal) error {
 			c.PutString(v.Path)
 			c.PutString(v.Folder)
 			c.PutBool(v.Direct)
+			c.PutBool(v.ReadOnly)
 		}, nil)
 		if err != nil {
 			return err

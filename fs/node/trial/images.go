@@ -1,0 +1,89 @@
+package trial
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/worker"
+)
+
+// openImage returns a cache with the image of a function, or nil if that has none. The user's cache
+// folder keeps the image of the last trial, and trials take turns with it until release is called.
+func (o *Options) openImage(ctx context.Context, spec *script.Spec) (cache *worker.ImageCache, release func(), err error) {
+	if spec.Image == nil {
+		return nil, func() {}, nil
+	}
+	if o.Locate == nil || o.Locate(spec.Image.Path) == "" {
+		return nil, nil, fmt.Errorf("the function's image is %q in wakefs, and no mount of this machine has that; "+
+			"mount wakefs, or put the archive back", spec.Image.Path)
+	}
+
+	lock, err := lockImageCache()
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot use a folder for the image: %w; set XDG_CACHE_HOME to one", err)
+	}
+	cache = worker.NewImageCache(lock.Name())
+	if err := o.addImage(ctx, cache, spec.Image); err != nil {
+		return nil, nil, errors.Join(err, lock.Close())
+	}
+	return cache, func() { lock.Close() }, nil
+}
+
+func lockImageCache() (*os.File, error) {
+	dir, err := os.UserCacheDir()
+	if err != nil {
+		return nil, err
+	}
+	dir = filepath.Join(dir, "wakefs", "images")
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+
+	lock, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
+		return nil, errors.Join(err, lock.Close())
+	}
+	return lock, nil
+}
+
+func (o *Options) addImage(ctx context.Context, cache *worker.ImageCache, image *script.Image) error {
+	archive, err := os.Open(o.Locate(image.Path))
+	if err != nil {
+		return err
+	}
+	defer archive.Close()
+	info, err := archive.Stat()
+	if err != nil {
+		return err
+	}
+
+	key := triggers.ImageKey{Digest: image.Digest} // a trial runs as root
+	stamp := fmt.Sprint(archive.Name(), " ", info.Size(), " ", info.ModTime().UnixNano())
+	if err := cache.Open(); err != nil {
+		return err
+	}
+	if err := cache.Retain([]triggers.ImageKey{key}); err != nil || cache.Has(key, stamp) {
+		return err
+	}
+
+	if o.Log != nil {
+		fmt.Fprintf(o.Log, "unpacking %q\n", image.Path)
+	}
+	switch err := cache.Add(ctx, key, stamp, archive); {
+	case errors.Is(err, triggers.ErrOtherImage):
+		return fmt.Errorf("%q has changed since the function was written; repeat `wakefs function new`", image.Path)
+	case err != nil:
+		return fmt.Errorf("cannot unpack %q: %w", image.Path, err)
+	}
+	return nil
+}
