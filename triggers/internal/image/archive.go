@@ -104,14 +104,13 @@ func (s *scanner) scanMembers(stored *bufio.Reader) error {
 		return err
 	}
 
-	stream := meter{s, plain, &s.archiveBytes}
+	stream := &meter{s: s, r: plain, total: &s.archiveBytes}
 	archive := tar.NewReader(stream)
 	for count := 0; ; count++ {
 		before := s.archiveBytes
 		h, err := archive.Next()
-		isText := plain == io.Reader(stored) && s.archiveBytes < tarBlock
 		switch {
-		case count == 0 && (errors.Is(err, tar.ErrHeader) || err != nil && isText):
+		case count == 0 && (errors.Is(err, tar.ErrHeader) || stream.ended && s.archiveBytes < tarBlock):
 			return errNoArchive
 		case err == io.EOF && s.archiveBytes-before < 2*tarBlock:
 			return errTruncated // between two members: two empty blocks mark the end

@@ -30,21 +30,23 @@ const (
 	kindDropped  // a device or a fifo: it replaces what had its name, and is not created
 )
 
-// An entry is what a layer says about one name. There may be MaxEntries, so it is kept small.
+// An entry is what a layer says about one name. There may be MaxEntries, so it has only 48 bytes.
 type entry struct {
-	dir      *string // as clean returns it; shared with the entry before, if equal
-	name     string  // empty for the root
-	target   string  // of a link
-	modified int64   // in nanoseconds since 1970
-	blocks   uint32  // of a file
-	number   uint32  // of the file that holds the content
-	links    uint16  // how many hard links were made to it
-	mode     uint16
-	kind     kind
-	counted  bool // the blocks are part of Info.Bytes
+	dir        *string // empty or with a final slash; shared with the entry before, if equal
+	text       string  // the name, which is empty for the root, and then a link's target
+	modified   int64   // in nanoseconds since 1970
+	blocks     uint32  // of a file
+	number     uint32  // of the file that holds the content
+	links      uint16  // how many hard links were made to it
+	nameLength uint16
+	mode       uint16
+	kind       kind
+	counted    bool // the blocks are part of Info.Bytes
 }
 
-func (e *entry) path() string { return "/" + path.Join(*e.dir, e.name) }
+func (e *entry) name() string   { return e.text[:e.nameLength] }
+func (e *entry) target() string { return e.text[e.nameLength:] }
+func (e *entry) path() string   { return "/" + *e.dir + e.name() }
 
 // scanLayer reads the current member as a layer. It keeps the entries in m, and writes the contents
 // to numbered files.
@@ -55,7 +57,7 @@ func (s *scanner) scanLayer(m *member) error {
 	}
 
 	sum := sha256.New()
-	stream := io.TeeReader(meter{s, plain, &s.layerBytes}, sum)
+	stream := io.TeeReader(&meter{s: s, r: plain, total: &s.layerBytes}, sum)
 	layer := tar.NewReader(stream)
 	for dir := new(string); ; {
 		h, err := layer.Next()
@@ -96,7 +98,7 @@ func (s *scanner) scanEntry(h *tar.Header, content io.Reader, lastDir *string) (
 	}
 
 	e.number = uint32(s.entries)
-	s.nameBytes += int64(len(e.name) + len(e.target))
+	s.nameBytes += int64(len(e.text))
 	if e.dir != lastDir {
 		s.nameBytes += int64(len(*e.dir))
 	}
@@ -134,7 +136,7 @@ func newEntry(h *tar.Header, lastDir *string) (*entry, error) {
 		return nil, pathTooLong(h.Name)
 	}
 
-	e := &entry{dir: lastDir, name: strings.Clone(name), mode: uint16(h.Mode&0o1777 | 0o600)}
+	e := &entry{dir: lastDir, nameLength: uint16(len(name)), mode: uint16(h.Mode&0o1777 | 0o600)}
 	if dir != *lastDir {
 		e.dir = new(strings.Clone(dir))
 	}
@@ -143,27 +145,29 @@ func newEntry(h *tar.Header, lastDir *string) (*entry, error) {
 	}
 	e.modified = int64(h.ModTime.Sub(time.Unix(0, 0))) // saturates, unlike UnixNano
 
+	var target string
 	switch h.Typeflag {
 	case tar.TypeDir:
 		e.kind = kindDir
 	case tar.TypeReg, tar.TypeCont, tar.TypeGNUSparse:
 		e.kind = kindFile
 	case tar.TypeSymlink:
-		e.kind, e.target = kindSymlink, strings.Clone(h.Linkname)
+		e.kind, target = kindSymlink, h.Linkname
 	case tar.TypeLink:
-		e.kind, e.target = kindHardLink, strings.Clone(clean(h.Linkname))
+		e.kind, target = kindHardLink, clean(h.Linkname)
 	case tar.TypeChar, tar.TypeBlock, tar.TypeFifo:
 		e.kind = kindDropped
 	default:
-		return nil, damaged("%.200q has the unknown type %q", e.path(), h.Typeflag)
+		return nil, damaged("%.200q has the unknown type %q", h.Name, h.Typeflag)
 	}
+	e.text = strings.Clone(name + target)
 
 	switch {
 	case strings.HasPrefix(name, whiteoutPrefix):
 		e.kind = kindWhiteout
 	case name == "" && e.kind != kindDir:
 		return nil, damaged("the image's root is not a folder")
-	case e.kind == kindSymlink && e.target == "":
+	case e.kind == kindSymlink && target == "":
 		return nil, damaged("the link %.200q has no target", e.path())
 	}
 	return e, nil

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -78,7 +80,7 @@ func (o *output) finish(ctx context.Context, t *tree) (int64, error) {
 
 	// Paths are relative to the root, since the longest would not fit behind its name.
 	o.rootFD, o.blocks = int(root.Fd()), 1
-	err = o.fill(ctx, t, t.root, "")
+	err = o.fill(ctx, t.root, "")
 	if err == nil {
 		err = o.setAttributes(".", t.root.entry)
 	}
@@ -89,11 +91,15 @@ func (o *output) finish(ctx context.Context, t *tree) (int64, error) {
 }
 
 // fill creates all that is below a directory, whose first block is already reserved.
-func (o *output) fill(ctx context.Context, t *tree, dir *node, prefix string) error {
-	children := t.children(dir)
+func (o *output) fill(ctx context.Context, dir *node, prefix string) error {
+	children := slices.DeleteFunc(dir.list(), func(n *node) bool {
+		return n.entry == nil || n.entry.kind == kindDropped
+	})
+	slices.SortFunc(children, func(a, b *node) int { return strings.Compare(a.name(), b.name()) })
+
 	var names, blocks int64
 	for _, n := range children {
-		names += 2 * int64(nameOverhead+len(n.name))
+		names += 2 * int64(nameOverhead+len(n.name()))
 		if n.entry.kind == kindDir || n.entry.kind == kindSymlink {
 			blocks++
 		}
@@ -110,27 +116,25 @@ func (o *output) fill(ctx context.Context, t *tree, dir *node, prefix string) er
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := o.place(ctx, t, n, prefix+n.name); err != nil {
+		if err := o.place(ctx, n, prefix+n.name()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (o *output) place(ctx context.Context, t *tree, n *node, name string) (err error) {
+func (o *output) place(ctx context.Context, n *node, name string) (err error) {
 	e := n.entry
 	switch e.kind {
-	case kindDropped:
-		return nil
 	case kindDir:
 		if err = unix.Mkdirat(o.rootFD, name, 0o700); err != nil {
 			break
 		}
-		if err := o.fill(ctx, t, n, name+"/"); err != nil {
+		if err := o.fill(ctx, n, name+"/"); err != nil {
 			return err
 		}
 	case kindSymlink:
-		err = unix.Symlinkat(e.target, o.rootFD, name)
+		err = unix.Symlinkat(e.target(), o.rootFD, name)
 	case kindFile:
 		err = unix.Linkat(unix.AT_FDCWD, o.contentOf(e), o.rootFD, name, 0)
 		if !e.counted {

@@ -46,14 +46,16 @@ type meter struct {
 	s     *scanner
 	r     io.Reader
 	total *int64
+	ended bool // without an error
 }
 
-func (m meter) Read(p []byte) (int, error) {
+func (m *meter) Read(p []byte) (int, error) {
 	if err := m.s.check(); err != nil {
 		return 0, err
 	}
 
 	n, err := m.r.Read(p)
+	m.ended = err == io.EOF
 	if *m.total += int64(n); *m.total > maxStream {
 		return 0, m.s.stop(errTooManyBytes)
 	}

@@ -1,13 +1,11 @@
 package image
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"hash/maphash"
 	"path"
 	"strings"
-
-	"github.com/RaduBerinde/btreemap"
 )
 
 const (
@@ -18,67 +16,88 @@ const (
 	maxSteps = 32 * MaxEntries
 )
 
-// A node is a name in the tree.
+// A node is a name in the tree. It takes 48 bytes.
+//
+// The names of a directory form a binary tree, in which the bits of a name's hash lead to its node.
+// A map for each directory would take several times the memory.
 type node struct {
-	parent, id uint32
-	layer      uint32 // the last that wrote the node, or something below it
-	length     uint32 // of the path
-	name       string
-	entry      *entry // shared by hard links
+	siblings [2]*node
+	children *node
+	named    *entry // has the name
+	entry    *entry // has all else, and is shared by hard links; nil if the name was removed
+	layer    uint32 // the last that wrote the node, or something below it
+	length   uint32 // of the path
+}
+
+func (n *node) name() string { return n.named.name() }
+
+// list returns the children of a directory in no order, including the removed ones.
+func (n *node) list() (children []*node) {
+	var visit func(*node)
+	visit = func(child *node) {
+		if child == nil {
+			return
+		}
+		children = append(children, child)
+		visit(child.siblings[0])
+		visit(child.siblings[1])
+	}
+	visit(n.children)
+	return children
 }
 
 // impliedDir describes a directory that has no entry of its own.
-var impliedDir = &entry{kind: kindDir, mode: 0o755}
+func impliedDir(name string) *entry {
+	return &entry{text: name, nameLength: uint16(len(name)), kind: kindDir, mode: 0o755}
+}
 
 // A tree is an image's root directory in memory. Paths are resolved here as after chroot, and never
 // on the disk, so no link of the image leads to the machine's files.
 type tree struct {
-	root *node
+	root  *node
+	seed  maphash.Seed
+	layer uint32
 
-	// nodes is ordered by parent and name. A map for each directory would take several times the
-	// memory. The nodes below a removed directory stay, and cannot be reached.
-	nodes *btreemap.BTreeMap[*node, struct{}]
-	probe node // the key of a search
-
-	layer, lastID  uint32
-	entries, steps int
+	// What counts towards the limits.
+	entries, names, steps int
 }
 
-func newTree() *tree {
-	order := func(a, b *node) int {
-		if a.parent != b.parent {
-			return cmp.Compare(a.parent, b.parent)
-		}
-		return strings.Compare(a.name, b.name)
+func newTree() *tree { return &tree{root: &node{entry: impliedDir("")}, seed: maphash.MakeSeed()} }
+
+// slot returns the place that has the node of a name, or would have it.
+func (t *tree) slot(dir *node, name string) **node {
+	slot := &dir.children
+	for hash := maphash.String(t.seed, name); *slot != nil && (*slot).name() != name; hash >>= 1 {
+		slot = &(*slot).siblings[hash&1]
 	}
-	return &tree{root: &node{entry: impliedDir}, nodes: btreemap.New[*node, struct{}](16, order)}
+	return slot
 }
 
 func (t *tree) child(dir *node, name string) *node {
-	t.probe = node{parent: dir.id, name: name}
-	n, _, _ := t.nodes.Get(&t.probe)
-	return n
-}
-
-func (t *tree) children(dir *node) (list []*node) {
-	for n := range t.nodes.Ascend(btreemap.GE(&node{parent: dir.id}), btreemap.LT(&node{parent: dir.id + 1})) {
-		list = append(list, n)
+	if n := *t.slot(dir, name); n != nil && n.entry != nil {
+		return n
 	}
-	return list
+	return nil
 }
 
-// put gives a name to e, in place of whatever had that name.
-func (t *tree) put(dir *node, name string, e *entry) (*node, error) {
-	if t.lastID++; t.lastID > MaxEntries {
+// put gives the name of one entry to another, in place of whatever had that name.
+func (t *tree) put(dir *node, named, e *entry) (*node, error) {
+	if t.names++; t.names > MaxEntries {
 		return nil, errTooManyEntries
 	}
 
-	n := &node{parent: dir.id, id: t.lastID, layer: t.layer, name: name, entry: e}
-	n.length = dir.length + 1 + uint32(len(name))
-	if len(name) > maxName || n.length > maxPath {
+	name := named.name()
+	length := dir.length + 1 + uint32(len(name))
+	if len(name) > maxName || length > maxPath {
 		return nil, pathTooLong(name)
 	}
-	t.nodes.ReplaceOrInsert(n, struct{}{})
+
+	slot := t.slot(dir, name)
+	if *slot == nil {
+		*slot = &node{named: named, length: length}
+	}
+	n := *slot
+	n.entry, n.children, n.layer = e, nil, t.layer
 	return n, nil
 }
 
@@ -124,7 +143,7 @@ const (
 )
 
 func (t *tree) applyEntry(e *entry) error {
-	if e.name == "" {
+	if e.name() == "" {
 		t.root.entry = e
 		return nil
 	}
@@ -136,11 +155,11 @@ func (t *tree) applyEntry(e *entry) error {
 		return err
 	}
 
-	name := e.name
+	name, file := e.name(), e
 	switch e.kind {
 	case kindWhiteout:
 		if name == opaqueMarker {
-			return t.hide(t.children(dir)...)
+			return t.hide(dir.list()...)
 		}
 		if n := t.child(dir, name[len(whiteoutPrefix):]); n != nil {
 			return t.hide(n)
@@ -152,11 +171,11 @@ func (t *tree) applyEntry(e *entry) error {
 			return nil
 		}
 	case kindHardLink:
-		if e, err = t.linkTarget(e.target); err != nil {
+		if file, err = t.linkTarget(e.target()); err != nil {
 			return err
 		}
 	}
-	_, err = t.put(dir, name, e)
+	_, err = t.put(dir, e, file)
 	return err
 }
 
@@ -187,8 +206,8 @@ func (t *tree) hide(nodes ...*node) error {
 		}
 
 		if n.layer < t.layer {
-			t.nodes.Delete(n)
-		} else if err := t.hide(t.children(n)...); err != nil {
+			n.entry, n.children = nil, nil
+		} else if err := t.hide(n.list()...); err != nil {
 			return err
 		}
 	}
@@ -224,10 +243,10 @@ func (t *tree) resolve(dirName string, write bool) (*node, error) {
 			if links++; links > maxSymlinks {
 				return nil, errLoop
 			}
-			if path.IsAbs(n.entry.target) {
+			if path.IsAbs(n.entry.target()) {
 				trail = trail[:1]
 			}
-			pending = append(pending, n.entry.target)
+			pending = append(pending, n.entry.target())
 			continue
 		case !write:
 			return nil, errNoTarget
@@ -235,7 +254,8 @@ func (t *tree) resolve(dirName string, write bool) (*node, error) {
 			return nil, errNotDir
 		default:
 			var err error
-			if n, err = t.put(dir, name, impliedDir); err != nil {
+			implied := impliedDir(name)
+			if n, err = t.put(dir, implied, implied); err != nil {
 				return nil, err
 			}
 		}
