@@ -22,7 +22,7 @@ var journeys = []string{
 	"TestWaitingJourney", "TestWhoseRightsAFunctionHas", "TestWatch", "TestHelperPackages",
 	"TestInstallSetAndUpgrade", "TestCheckAndApply", "TestScriptAsInATerminal", "TestCompiledJourney",
 	"TestNeedsJourney", "TestUnitsJourney", "TestNightlyJob", "TestWorkInSteps", "TestRollbackStopsCalls",
-	"TestHabitsOfScripts", "TestFilesJourney",
+	"TestHabitsOfScripts", "TestFilesJourney", "TestImageJourney",
 	// history and quotas
 	"TestSnapshots", "TestTrash", "TestUndoOfFaultyFunction", "TestUndoAndQuotaOnFollower",
 	// disks and machines

@@ -15,7 +15,7 @@ func TestAdvice(t *testing.T) {
 		"/etc/passwd/a: not found":                                              "",
 	} {
 		p := Policy{paths: []string{"/etc/passwd"}}
-		_, rest, _ := strings.Cut(p.Advice(failure, false), "//wake:allow path ")
+		_, rest, _ := strings.Cut(p.Advice(failure, new(Spec)), "//wake:allow path ")
 		if got, _, _ := strings.Cut(rest, ","); got != want {
 			t.Errorf("%s: the advice names %q, want %q", failure, got, want)
 		}
