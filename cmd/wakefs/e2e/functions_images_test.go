@@ -102,7 +102,8 @@ func TestContainerCases(t *testing.T) {
 	for i, c := range []struct{ name, flags, script, prints, log string }{
 		{name: "user", script: `echo $UID $GROUPS $HOME $PWD; while read k v; do [ $k != CapEff: ] || echo $v; done </proc/self/status`,
 			prints: "1234 77 /home/app /data\n0000000000000000\n"},
-		{name: "nothing of the machine", flags: "--env A=b --workdir /new", script: `echo $A $PWD $TZ $LANG; ls /usr`, prints: "b /new\ndoc\n"},
+		{name: "nothing of the machine", flags: "--env A=b --workdir /new", script: `echo $A $PWD $TZ $LANG; ls /usr /sys`,
+			prints: "b /new\n/sys:\ndevices\n\n/usr:\ndoc\n"},
 		{name: "the root is writable", script: `rm -r /usr/doc; mkdir /usr/doc; ls /usr/doc; chown 5:5 /usr/doc; echo ok`, prints: "ok\n"},
 		{name: "on scratch space", flags: "--budget scratch=1GiB,memory=64MiB",
 			script: `head -c 100M /dev/zero >/big; rm -r /usr/doc; mkdir /usr/doc; echo ok`, prints: "ok\n"},
@@ -112,6 +113,8 @@ func TestContainerCases(t *testing.T) {
 
 		{name: "moved away", flags: "--volume {dir}:/data", script: `mv a /opt/`, log: `to "/opt/a", which is discarded`},
 		{name: "a full overlay", flags: "--budget memory=64MiB", script: `head -c 100M /dev/zero >/big; true`, log: "memory budget of 64MiB exceeded"},
+		{name: "a file without a name on scratch space", flags: "--budget scratch=8MiB",
+			script: `exec 3>/big; rm /big; head -c 20M /dev/zero >&3; read -t 600 <> <(:)`, log: "scratch budget of 8MiB exceeded"},
 		{name: "a link out of the image", flags: "--volume {dir}:/machine/x", script: `true`, log: "cannot mount"},
 		{name: "a link out of the view", flags: "--volume /escape:/data:ro", script: `cat passwd`, log: "cannot give the container"},
 	} {

@@ -118,3 +118,13 @@ func TestScriptThatTakesOneFileAtEachRun(t *testing.T) {
 	n.write("in/b", "x")
 	n.soonPrints("find in out -type f | sort", "out/a\nout/b\n")
 }
+
+func TestLogNamesTheFileThatAScriptHasMovedHome(t *testing.T) {
+	n := startNode(t, allowRun(t, "bash")...)
+	n.inTerminal("f", `mkdir ~/Archive; echo 'mv "$1" ~/Archive/' >run.sh
+		wakefs function new f --in /in -- bash run.sh {file}
+		cp -r f $top/mnt/triggers/; wakefs function wait; mkdir -p $top/mnt/in; echo x >$top/mnt/in/a; wakefs function wait`)
+
+	n.exits(exitOK, "logs f", `"/state/f/.home/Archive/a"`, "--done FOLDER")
+	n.prints("cat state/f/.home/Archive/a", "x\n")
+}

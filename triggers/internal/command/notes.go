@@ -86,6 +86,7 @@ type differences struct {
 	inRealHome         []string // those of atHome that the user has
 	unnamedDirs        []string
 	kept               []string // its new files in the state
+	stored             []string // its input, if it has moved that into the state
 	extended           []string // files that were left out, and that it is the first to append to
 	copies, outlasted  []string // see overlay.Layers
 }
@@ -104,6 +105,12 @@ func (v *view) differences() *differences {
 		}
 		if p != "" && v.guards.Of(n.fileID()).IsMissing() {
 			d.extended = append(d.extended, p)
+		}
+	}
+
+	for _, n := range v.nodes[1:] {
+		if n.inputPath != "" && v.layers.InState(n.path()) {
+			record(&d.stored, n.path())
 		}
 	}
 

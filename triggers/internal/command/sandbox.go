@@ -48,7 +48,7 @@ func (s *sandbox) spawn(l *Launcher, spec *Spec) (err error) {
 		if s.scratch, err = newScratch(l.Policy.Scratch); err != nil {
 			return fmt.Errorf("create its scratch space: %v", err) // not %w: the advice would not fit
 		}
-		s.plan.Scratch = s.scratch.tmp()
+		s.plan.Scratch, s.scratch.container = s.scratch.tmp(), s.plan.Image
 	}
 
 	s.bound = identify(s.plan.Binds)

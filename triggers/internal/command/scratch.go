@@ -6,15 +6,23 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // A scratch is the directory on a disk that holds the /tmp of one sandbox. Only the node can enter
 // it. It is locked while it is in use, so several nodes can share a disk.
-type scratch struct{ dir *os.File }
+type scratch struct {
+	dir *os.File
+	// container is set if it holds the upper layer of one, and not /tmp.
+	container *sandboxinit.Image
+}
 
 const scratchPrefix = "wakefs-scratch-"
 
@@ -45,7 +53,7 @@ func lockScratch(path string) (*scratch, error) {
 	if err := unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		return nil, errors.Join(err, dir.Close())
 	}
-	return &scratch{dir}, nil
+	return &scratch{dir: dir}, nil
 }
 
 // tmp returns the directory that the program gets.
@@ -98,7 +106,7 @@ func (s *scratch) watch(stop <-chan struct{}, proc int, limit int64) error {
 		began := time.Now()
 		m := measurement{left: limit}
 		m.addTree(int(s.dir.Fd()), "tmp", 0)
-		m.addRemoved(s.dir, proc)
+		m.addRemoved(s, proc)
 		if m.left < 0 {
 			return ErrScratch
 		}
@@ -163,9 +171,9 @@ func (m *measurement) addTree(parent int, name string, depth int) {
 }
 
 // addRemoved adds the files that are open but have no name, as those of tmpfile(3).
-func (m *measurement) addRemoved(dir *os.File, proc int) {
+func (m *measurement) addRemoved(space *scratch, proc int) {
 	var disk, st unix.Stat_t
-	if unix.Fstat(int(dir.Fd()), &disk) != nil {
+	if unix.Fstat(int(space.dir.Fd()), &disk) != nil {
 		return
 	}
 	s := &sampler{proc: proc}
@@ -174,12 +182,21 @@ func (m *measurement) addRemoved(dir *os.File, proc int) {
 			// A stat of a file in the view could wait for the function's Host.
 			n, _ := unix.Readlinkat(proc, pid+"/fd/"+fd, s.buf[:])
 			target := string(s.buf[:max(n, 0)])
-			if !strings.HasPrefix(target, "/tmp/") || unix.Fstatat(proc, pid+"/fd/"+fd, &st, 0) != nil {
+			if !space.mayHold(target) || unix.Fstatat(proc, pid+"/fd/"+fd, &st, 0) != nil {
 				continue
 			}
-			if st.Nlink == 0 && st.Dev == disk.Dev {
+			if st.Nlink == 0 && (st.Dev == disk.Dev || space.container != nil) { // an overlay has its own device
 				m.add(&st)
 			}
 		}
 	}
+}
+
+// mayHold reports whether a file of the sandbox may be in the scratch.
+func (s *scratch) mayHold(file string) bool {
+	if s.container == nil {
+		return strings.HasPrefix(file, "/tmp/")
+	}
+	isInVolume := slices.ContainsFunc(s.container.Volumes, func(v sandboxinit.Volume) bool { return script.Within(file, v.Path) })
+	return filepath.IsAbs(file) && !isInVolume && !script.Within(file, "/dev")
 }

@@ -50,6 +50,8 @@ func (d *differences) notes(isTyped, hasSucceeded bool) (notes []string) {
 		"with Cmd.State it can write there, but not remove what //wake:files declares")
 	if hasSucceeded {
 		add(d.kept, "wrote beside its script or into its home folder; that is kept for its next run, as %s")
+		add(d.stored, "moved its file beside its script or into its home folder, so that is now %s; "+
+			"to have it in a folder of your choice, "+repeatNew+" --done FOLDER")
 		add(d.access, "set a mode, owner or group that was not applied to %s: the function's owner may not set it, "+
 			"users who cannot read the sources could then read the file, or it is a bit such as setuid. "+whoseGroups)
 		add(d.asRoot, "set the owner or group of %s, which a trial applies as root; only root's functions can give a file away. "+whoseGroups)

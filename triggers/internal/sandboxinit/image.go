@@ -47,6 +47,9 @@ const (
 	viewDir    = newRoot + "/view"
 )
 
+// cpuDir is all that a container has of /sys. Libraries size their pools by it.
+const cpuDir = "/sys/devices/system/cpu"
+
 // A volumeError is the fault of the function, and not of the node.
 type volumeError struct{ error }
 
@@ -54,6 +57,9 @@ type volumeError struct{ error }
 func buildContainer(p *Plan, lacks *Message) (view uint64, err error) {
 	b := newRootBuilder()
 	b.takeLayers(p)
+	if unix.Access(cpuDir, unix.F_OK) == nil {
+		b.detach(cpuDir, cpuDir, true, unix.MOUNT_ATTR_RDONLY|unix.MOUNT_ATTR_NODEV)
+	}
 
 	var fuse int
 	b.do("mount FUSE", func() (err error) {
@@ -129,7 +135,10 @@ func (b *rootBuilder) mountLayers(p *Plan) (upper string) {
 	}
 
 	// These hide what the image has under their names, which may be links.
-	b.makeDirs(upper+"/work", path.Join(upper, UpperDir, "proc"), path.Join(upper, UpperDir, "dev"), path.Join(memoryDir, shmDir))
+	for _, dir := range []string{"/proc", "/dev", cpuDir} {
+		b.makeDirs(path.Join(upper, UpperDir, dir))
+	}
+	b.makeDirs(upper+"/work", path.Join(memoryDir, shmDir))
 	b.do("open /dev/shm", func() error { return unix.Chmod(path.Join(memoryDir, shmDir), 0o1777) })
 
 	// An overlay mounts without these, and then cannot remove a folder of the image.
@@ -159,6 +168,9 @@ func (b *rootBuilder) enterOverlay(p *Plan, upper string, lacks *Message) {
 	b.mount("", "overlay", 0, fmt.Sprintf("lowerdir=%s,upperdir=%s/%s,workdir=%[2]s/work,userxattr", lowerDir, upper, UpperDir))
 	b.mountProcAndDev(p, lacks)
 	b.attach(Bind{Path: "/dev/shm"})
+	if _, ok := b.trees[cpuDir]; ok {
+		b.attach(Bind{Path: cpuDir})
+	}
 	b.closeMachine(p)
 	b.mount("/dev", "", remountReadOnly, "")
 
