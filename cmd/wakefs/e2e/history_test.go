@@ -64,7 +64,7 @@ func randomText(seed byte, size int) string {
 // TestSnapshots takes a snapshot, destroys the tree, and brings it back, on two mounts and across a
 // restart and a restore of the metadata.
 func TestSnapshots(t *testing.T) {
-	testkit.NeedRoot(t) // for mkdir in .past
+	me := uint32(os.Geteuid())
 	n := startNode(t)
 	n.write("p/big", randomText(1, 5<<20))
 	n.write("p/sub/small", "small")
@@ -73,11 +73,10 @@ func TestSnapshots(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.ok("snapshot", "create", "before")
-	n.prints("echo more >> p/sub/small; mkdir .past/later; rm -r p; ls .past", "before\ndeleted\nlater\n")
-	n.prints("cat .past/later/p/sub/small; rmdir .past/later; ls .past; find . -path ./triggers -prune -o -print",
-		"smallmore\nbefore\ndeleted\n.\n")
+	n.prints("echo more >> p/sub/small; rm -r p; ls .past; find . -path ./triggers -prune -o -print",
+		"before\ndeleted\n.\n")
 	for _, line := range []string{"echo x >> big", "rm big", "touch new", "chmod 600 big", "mv big other", "ln big ../../../big"} {
-		n.refuses(0, "cd .past/before/p; "+line, "Read-only file system")
+		n.refuses(me, "cd .past/before/p; "+line, "Read-only file system")
 	}
 	for name, want := range map[string]string{"before": "already exists", "deleted": "already exists", "a/b": "slash"} {
 		if _, stderr, code := n.run("snapshot", "create", name); code != exitFailed || !strings.Contains(stderr, want) {
@@ -85,9 +84,7 @@ func TestSnapshots(t *testing.T) {
 		}
 	}
 	other := n.mount()
-	other.prints("diff -r --no-dereference .past/before/p "+n.dir+"/want; mkdir .past/theirs", "")
-	n.prints("ls .past; rmdir .past/theirs", "before\ndeleted\ntheirs\n")
-	other.refuses(0, "ls .past/theirs", "No such file")
+	other.prints("diff -r --no-dereference .past/before/p "+n.dir+"/want", "")
 	other.stop()
 
 	stripes := n.status().Stripes
@@ -126,6 +123,22 @@ func TestSnapshots(t *testing.T) {
 		return nil
 	})
 	n.ok("fsck")
+}
+
+// TestSnapshotsByMkdir takes and removes snapshots with mkdir and rmdir in .past, on two mounts.
+func TestSnapshotsByMkdir(t *testing.T) {
+	testkit.NeedRoot(t) // only root may change .past
+	n := startNode(t)
+	n.write("p/small", "small")
+	n.ok("snapshot", "create", "before")
+
+	n.prints("echo more >> p/small; mkdir .past/later; rm -r p; ls .past", "before\ndeleted\nlater\n")
+	n.prints("cat .past/later/p/small; rmdir .past/later; ls .past", "smallmore\nbefore\ndeleted\n")
+
+	other := n.mount()
+	other.prints("cat .past/before/p/small; mkdir .past/theirs", "small")
+	n.prints("ls .past; rmdir .past/theirs", "before\ndeleted\ntheirs\n")
+	other.refuses(0, "ls .past/theirs", "No such file")
 }
 
 func hasXattr(path, name string, value []byte) bool {

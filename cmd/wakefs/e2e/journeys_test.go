@@ -24,7 +24,7 @@ var journeys = []string{
 	"TestNeedsJourney", "TestUnitsJourney", "TestNightlyJob", "TestWorkInSteps", "TestRollbackStopsCalls",
 	"TestHabitsOfScripts", "TestFilesJourney",
 	// history and quotas
-	"TestSnapshots", "TestTrash", "TestUndoOfFaultyFunction", "TestUndoAndQuotaOnFollower",
+	"TestSnapshots", "TestSnapshotsByMkdir", "TestTrash", "TestUndoOfFaultyFunction", "TestUndoAndQuotaOnFollower",
 	// disks and machines
 	"TestDiskReplaced", "TestLostMetadata", "TestClusterTutorial",
 	// other machines
