@@ -47,9 +47,11 @@ stress: deps build ## the tests with the build tag stress, one at a time; needs 
 .PHONY: test-machines
 test-machines: ## make test as root, as an ordinary user, and without /dev/fuse; needs root
 	@./.ci/deps fuse3
-	$(MAKE) --no-print-directory test
-	./.ci/as-ordinary-user make test
-	./.ci/with-fuse none make test
+	@failed=; \
+	  $(MAKE) --no-print-directory test || failed+=', as root'; \
+	  ./.ci/as-ordinary-user make test || failed+=', as an ordinary user'; \
+	  ./.ci/with-fuse none make test || failed+=', without /dev/fuse'; \
+	  [ -z "$$failed" ] || { echo "make test failed$${failed#,}"; exit 1; }
 
 .PHONY: test-release
 test-release: deps ## make a release twice in clones, compare the bytes, and follow the README in its archive
