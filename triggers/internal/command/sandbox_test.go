@@ -230,7 +230,7 @@ func TestCgroup(t *testing.T) {
 	}
 	dir, err := os.MkdirTemp(string(own), "wakefs-test-")
 	if err != nil {
-		t.Skip("cannot create a cgroup: ", err)
+		t.Skip("needs permission to create a cgroup")
 	}
 	g := Cgroup(dir)
 	if g.delegated() {

@@ -88,12 +88,12 @@ func explain(err error, isTyped bool) error {
 		return permanentf("an earlier call has changed the code %q, which a sender could do too; "+
 			"remove %q, and keep data in a file with an ending such as .txt", r.Label, r.Path)
 	case overlay.Sent:
-		return permanentf("it reads %q, which has not come along, and which a sender may have chosen; remove %q, "+
+		return permanentf("it reads %q, which was not copied into the function, and which a sender may have chosen; remove %q, "+
 			"or if only the command itself writes that, %s --without %s", r.Label, r.Path, repeatNew, flagValue(terminal.Top(r.Label)))
 	case overlay.Awaited:
-		return permanentf("it uses %q, which was too large to come along; copy that to %q", r.Label, r.Path)
+		return permanentf("it uses %q, which was too large to be copied into the function; copy that to %q", r.Label, r.Path)
 	}
-	return permanentf("it reads %q, which the terminal has and the function has not; %s --with %s to bring that along, "+
+	return permanentf("it reads %q, which the terminal has and the function has not; %s --with %s to copy that, "+
 		"or with --without %[3]s to begin without it", r.Label, repeatNew, flagValue(terminal.Top(r.Label)))
 }
 
@@ -104,7 +104,7 @@ func errRecord(name string, err error) error {
 }
 
 func errAbove(name, current string) error {
-	return permanentf("it uses %q, above the folder that came along; run `wakefs function new` in "+
+	return permanentf("it uses %q, above the folder in which the function was written; run `wakefs function new` in "+
 		"the folder above, and name the script as %s/SCRIPT", "../"+name, flagValue(path.Base(current)))
 }
 

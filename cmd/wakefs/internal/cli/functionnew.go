@@ -53,8 +53,8 @@ the files that those mention. A venv, a conda environment and node_modules are u
 To change the command, run this again. "function test" and "function install" notice other edits.
 The command runs in a sandbox; for one that needs the whole machine, see "wakefs watch --exec".
 
-A call fails if it reads a file of this folder or of your home folder that has not come along.
-Then add --with NAME to bring that, or --without NAME to begin without it. What the command writes
+A call fails if it reads a file of this folder or of your home folder that was not copied.
+Then add --with NAME to copy that, or --without NAME to begin without it. What the command writes
 beside its script and into its home folder is there at its next call.
 
 With --image the command runs in a container instead, as with "docker run --rm --network none", and

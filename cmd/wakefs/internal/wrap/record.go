@@ -181,7 +181,7 @@ func (b *builder) linkAll(w wish, files []found) {
 func (b *builder) await(w wish) {
 	b.enter(terminal.Entry{Kind: terminal.Awaited, Path: w.label})
 	b.record.Own = append(b.record.Own, w.label)
-	b.warn("%s is too large to come along, and cannot be read where it lies. The command finds it after:\n  %s",
+	b.warn("%s is too large to be copied, and cannot be read where it lies. The command finds it after:\n  %s",
 		ShellWord(w.local), b.copyCommand(w))
 }
 
