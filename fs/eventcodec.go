@@ -90,8 +90,12 @@ func (i *Invocation) Append(b []byte) []byte {
 		b = AppendInt(b, i.RetryAt)
 		b = AppendBool(b, i.Dead)
 		b = AppendBytes(b, i.Error)
-		if i.StoredStage != StageNone {
+		isFollower := i.Follows != 0 || i.Deleted
+		if i.StoredStage != StageNone || isFollower {
 			b = AppendBytes(b, string(i.StoredStage))
+		}
+		if isFollower {
+			b = AppendBool(AppendUint(b, i.Follows), i.Deleted)
 		}
 		return b
 	})
@@ -110,6 +114,9 @@ func (i *Invocation) Decode(d *Decoder) {
 	i.Error = r.String()
 	if len(r.B) > 0 {
 		i.StoredStage = Stage(r.String())
+	}
+	if len(r.B) > 0 {
+		i.Follows, i.Deleted = Ino(r.Uint()), r.Bool()
 	}
 	d.join(&r)
 }

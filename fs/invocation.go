@@ -34,6 +34,13 @@ type Invocation struct {
 
 	// StoredStage is set together with Error. Release 0.9.0 drops it, so read it through Stage.
 	StoredStage Stage `json:"stage,omitempty"`
+
+	// These two are for an arrival that a batch has postponed. Release 0.9.0 drops both.
+
+	// Follows is the file whose deletion at Event.Path would set Deleted, or 0.
+	Follows Ino `json:"-"`
+	// Deleted says that an unlink at Event.Path has removed the last name of that file.
+	Deleted bool `json:"-"`
 }
 
 // A Stage says what kind of failure an invocation had last. The values are stored, and appear in

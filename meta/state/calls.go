@@ -68,7 +68,7 @@ func (t *txn) ack(op *fs.Ack) error {
 // advance moves a pending invocation to its next step. It keeps its ID, and so its place in the
 // order of events.
 func (t *txn) advance(inv *fs.Invocation) error {
-	next := fs.Invocation{ID: inv.ID, Trigger: inv.Trigger, Event: inv.Event}
+	next := fs.Invocation{ID: inv.ID, Trigger: inv.Trigger, Event: inv.Event, Follows: inv.Follows, Deleted: inv.Deleted}
 	next.Event.Step++
 	next.Event.Input = fs.Content{}
 
@@ -79,6 +79,7 @@ func (t *txn) advance(inv *fs.Invocation) error {
 		}
 		if n != nil && n.IsRegular() {
 			next.Event.Input = fs.Content{Ino: n.Ino, Version: n.DataVersion}
+			t.beginToFollow(&next, n)
 		}
 		t.queue.watchSteps(inv, n != nil && n.IsDir())
 	}

@@ -16,7 +16,7 @@ type Findings struct {
 	// What Repair must examine. Each list has at most maxFindings elements.
 	entries []nameIn
 	inodes  []fs.Ino
-	strays  [][]byte // keys of records whose inode, stripe or ledger does not exist
+	strays  [][]byte // keys of records whose inode, stripe, ledger or invocation does not exist
 	stripes []liveError
 	indexed [][]byte // keys that the uses or the fill index lack, or should not have
 	census  census   // with the amounts by which the rows are too low
@@ -69,6 +69,7 @@ func inspect(r kv.Reader, inodeWindow, stripeWindow int) (*Findings, error) {
 	steps := []func() error{
 		c.checkSystem, c.checkTree, c.checkHistory, c.checkStripes, c.checkIndexes, c.checkQueue, c.checkOutcomes,
 		c.checkSent,
+		c.checkFollowers,
 	}
 	for _, step := range steps {
 		if err := errors.Join(step(), c.failed); err != nil {

@@ -92,6 +92,17 @@ func (c *checker) checkSent() error {
 	})
 }
 
+// checkFollowers finds the index entries of postponed arrivals that an earlier release has ended.
+func (c *checker) checkFollowers() error {
+	return scan(c.r, []byte{tagFollower}, tagEnd(tagFollower), false, func(k, _ []byte) (bool, error) {
+		isQueued := c.has(key1(nil, tagInvocation, lastID(k))) || c.has(key1(nil, tagLetter, lastID(k)))
+		if !isQueued && c.failed == nil {
+			note(&c.strays, bytes.Clone(k))
+		}
+		return true, c.failed
+	})
+}
+
 // checkSettling checks the debounce index against the invocations.
 func (c *checker) checkSettling() error {
 	var id fs.InvocationID

@@ -20,6 +20,7 @@
 //   - events.go, callevents.go: the events of a Tx (txEvents)
 //   - matcher.go, globs.go: the triggers that get them
 //   - triggers.go, queue.go, debounce.go, calls.go: triggers and their invocations (txQueue)
+//   - postponed.go: the deletion of a file whose arrival a batch has postponed
 //   - revoke.go, heirs.go, loops.go: revoked versions, renamed functions, and recursion
 //   - units.go, mates.go, quiet.go: files with their mates, and folders that go quiet
 //   - handled.go, foldersteps.go: the notes about such a folder after and between its calls

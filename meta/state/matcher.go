@@ -26,6 +26,7 @@ type subscriber struct {
 	restricted bool // gets events only for files that owner can see
 	foreign    bool // gets no events of its own changes
 	once       bool // gets no arrival of a content that it has handled
+	batches    bool // may postpone events
 
 	needs       []need // those that are a head's own
 	needsFolder bool   // it needs the whole folder of a head, which is then a marker
@@ -117,7 +118,7 @@ func (m *matcher) refresh(r kv.Reader, epoch uint64, off bool) error {
 }
 
 func subscriberOf(tr *fs.Trigger) subscriber {
-	w := subscriber{name: tr.Name, owner: tr.Owner, settle: tr.Settle, live: tr.Deployed}
+	w := subscriber{name: tr.Name, owner: tr.Owner, settle: tr.Settle, live: tr.Deployed, batches: tr.Batch > 0}
 	for _, on := range tr.On {
 		p := patternOf(&on)
 		w.on = append(w.on, p)

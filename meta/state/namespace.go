@@ -243,6 +243,9 @@ func (t *txn) unlink(op *fs.Unlink, r *fs.OpResult) error {
 	if err := t.release(dir, op.Name, n); err != nil {
 		return err
 	}
+	if err := t.noteLostName(dir, op.Name, n, nil); err != nil {
+		return err
+	}
 	t.edit(dir)
 	r.Attr = n.Attr
 	if saved != nil {

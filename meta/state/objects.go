@@ -43,7 +43,7 @@ func (t *txn) publish(op *fs.Publish, r *fs.OpResult) error {
 		if err := t.displace(dir, op.Name, old); err != nil {
 			return err
 		}
-		if err := t.noteReplacement(old, n, op.Name); err != nil {
+		if err := t.noteReplacement(old, n, dir, op.Name); err != nil {
 			return err
 		}
 	} else if err != fs.KindNotFound {

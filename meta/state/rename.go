@@ -59,7 +59,7 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 		if err := t.release(m.to, m.newName, m.old); err != nil {
 			return err
 		}
-		if err := t.noteReplacement(m.old, m.n, m.newName); err != nil {
+		if err := t.noteReplacement(m.old, m.n, m.to, m.newName); err != nil {
 			return err
 		}
 		r.Attr = m.old.Attr

@@ -73,8 +73,11 @@ func rightsOfDeleted(r kv.Reader, dir fs.Ino, next replacement) (*rights, error)
 	return &last, nil
 }
 
-// noteReplacement notes that n takes a name which old has just lost.
-func (t *txn) noteReplacement(old, n *inode, name string) error {
+// noteReplacement notes that n takes a name in dir which old has just lost.
+func (t *txn) noteReplacement(old, n, dir *inode, name string) error {
+	if err := t.noteLostName(dir, name, old, n); err != nil {
+		return err
+	}
 	if err := t.inheritRejections(old, n); err != nil {
 		return err
 	}
@@ -149,7 +152,7 @@ func (t *txn) savedAs(dir, backup *inode, backupName string) (n *inode, name str
 // The record of a call or an undo keeps its true steps, because it is taken back exactly.
 func (t *txn) noteSave(dir, backup, n *inode, name string) error {
 	if t.journal.wanted && t.revised() {
-		return t.noteReplacement(backup, n, name)
+		return t.noteReplacement(backup, n, dir, name)
 	}
 	at := nameIn{dir.Ino, name}
 	removal := &t.journal.steps[len(t.journal.steps)-1]
@@ -161,7 +164,7 @@ func (t *txn) noteSave(dir, backup, n *inode, name string) error {
 	if err := t.undo.noteStep(StepAdd, n, at, nameIn{}); err != nil {
 		return err
 	}
-	return t.noteReplacement(backup, n, name)
+	return t.noteReplacement(backup, n, dir, name)
 }
 
 // savesByRename recognizes how programs such as sed save: they write a new file beside the old one,

@@ -257,5 +257,5 @@ func (q *txQueue) dropTrigger(op *fs.DropTrigger) error {
 		q.v.Delete(k)
 	}
 	q.register(tr, true)
-	return nil
+	return q.dropStrayFollowers()
 }

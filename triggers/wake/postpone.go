@@ -26,7 +26,9 @@ type Postponer interface {
 //
 // A postponed event comes again even if its file has changed or gone, so keep what you need with
 // [Context.Copy]. Path and Time identify the event. An arrival comes with the type [Remove] if its
-// file is gone, no other file has its path, and the newest one that has arrived there is gone too.
+// file was deleted at that path after the first postponement, and the path is still free. The same
+// holds if a file that replaced it there was deleted. A file that was moved away is not deleted,
+// whatever happens to the file later.
 //
 // A postponed event holds up no new event. The calls for postponed events have no new events, run
 // one at a time, and get the events of a path in their order; see [Context.Resumed].

@@ -3,7 +3,9 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -114,7 +116,8 @@ func (w *rivalWriter) check(t *testing.T, fetched []string) {
 }
 
 // TestImporterGetsEachVersionInOrder has an importer that acts between any two requests of deliver.
-// After each step, a file may be done only if the partner has got its newest version.
+// After each step, a file may be done only if the partner has got its newest version. Only a
+// deletion at its own path may keep a version from the partner.
 func TestImporterGetsEachVersionInOrder(t *testing.T) {
 	random := testkit.Rand(t)
 	erp := startSFTP(t)
@@ -159,20 +162,41 @@ func TestImporterGetsEachVersionInOrder(t *testing.T) {
 			take(names[random.IntN(len(names))])
 		}
 	})
+
+	// These files wait, because the importer leaves their names taken until the end.
+	fates := map[string]string{
+		"replaced":  "mv results/replaced archive/ && echo other > other && mv other archive/replaced",
+		"deleted":   "mv results/deleted archive/ && rm archive/deleted",
+		"withdrawn": "rm results/withdrawn",
+	}
+	held := slices.Sorted(maps.Keys(fates))
+	for _, name := range held {
+		erp.write("import/"+name, "-")
+	}
 	for version := range 3 {
 		for _, name := range names {
 			d.add(name, fmt.Sprint(name, version))
 		}
+		d.add(held[version], held[version])
+		n.script("cd mnt && mkdir -p archive && " + fates[held[version]])
 	}
+	d.eventually("the deletion has withdrawn its file", func() error {
+		if out := n.ok("function", "logs", "deliver"); !strings.Contains(out, `rejected "/results/withdrawn"`) {
+			return errors.New(out)
+		}
+		return nil
+	})
 
 	interleave(func() { // from now on, it takes each file at once
-		for _, name := range names {
+		for _, name := range slices.Concat(names, held) {
 			take(name)
 		}
 	})
-	d.awaitFiles("2 files: 2 done")
+	n.ok("function", "wait")
+	d.awaitFiles("2 done")
 	erp.interleave(nil)
-	if left := erp.shell("ls -A files/import"); got["a"]+got["b"] != "a0a1a2b0b1b2" || left != "" {
+	want := map[string]string{"a": "a0a1a2", "b": "b0b1b2", "replaced": "-replaced", "deleted": "-deleted", "withdrawn": "-"}
+	if left := erp.shell("ls -A files/import"); !maps.Equal(got, want) || left != "" {
 		t.Errorf("the importer has got %q, and the server still has %q", got, left)
 	}
 	d.wantProblem("")

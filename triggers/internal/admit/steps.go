@@ -64,43 +64,22 @@ func (j *Judge) judgeStep(ctx context.Context, t *fs.Trigger, spec *script.Spec,
 
 // judgePostponed applies the rules for an event that a batch has postponed. The function has kept
 // what it needs, so the event runs whatever has become of its file. But the function must learn of
-// a deletion. A file that was moved is not deleted, nor is a file that a newer one has replaced.
-func (j *Judge) judgePostponed(ctx context.Context, t *fs.Trigger, v *Verdict) (err error) {
-	if v.Inv.Event.Type == fs.EventArrive {
-		if v.deleted, err = j.isDeleted(ctx, t, v.Inv); err != nil {
+// a deletion at the event's path, which the metadata records.
+func (j *Judge) judgePostponed(ctx context.Context, t *fs.Trigger, v *Verdict) error {
+	stored, err := j.Meta.Invocation(ctx, v.Inv.ID)
+	if registry.IgnoreGone(err) != nil {
+		return err
+	}
+
+	// Programs such as tar, and mv from another disk, overwrite a file by deleting it first.
+	if stored.Deleted {
+		now := Verdict{Inv: v.Inv, Ready: true}
+		if err := now.Look(ctx, j.Meta, t.Owner); err != nil {
 			return err
 		}
+		v.deleted = now.File.Gone()
 	}
 	return j.judgeObstacle(ctx, v)
-}
-
-// isDeleted reports whether neither the file of an arrival nor a newer one of its path is left. The
-// newer one may have been moved away after it has replaced the first, or over the first.
-func (j *Judge) isDeleted(ctx context.Context, t *fs.Trigger, inv *fs.Invocation) (bool, error) {
-	if isGone, err := j.hasLostFile(ctx, inv); err != nil || !isGone {
-		return false, err
-	}
-
-	now := Verdict{Inv: inv, Ready: true}
-	if err := now.Look(ctx, j.Meta, t.Owner); err != nil || !now.File.Gone() {
-		return false, err
-	}
-
-	id, err := j.Arrivals.Later(ctx, j.Meta, inv)
-	if err != nil || id == 0 {
-		return err == nil, err
-	}
-	newest, err := j.Meta.Invocation(ctx, id)
-	if err != nil {
-		return false, registry.IgnoreGone(err)
-	}
-	return j.hasLostFile(ctx, &newest)
-}
-
-// hasLostFile reports whether the file of an event has no name any more.
-func (j *Judge) hasLostFile(ctx context.Context, inv *fs.Invocation) (bool, error) {
-	a, err := j.Meta.GetAttr(ctx, inv.Event.Ino)
-	return err != nil || a.Nlink == 0, registry.IgnoreGone(err)
 }
 
 // changeOfInput says what has happened to the file or unit of a step, or returns "".
