@@ -201,10 +201,8 @@ func (j *Judge) JudgeFile(ctx context.Context, v *Verdict, owner fs.Cred, behind
 	switch {
 	case err != nil:
 		return err
-	case later != 0 && v.Ready && !v.File.IsDir() && !v.File.HasContentOf(&v.Inv.Event):
-		v.set(DropEvent, fmt.Sprintf("the file has arrived again, as invocation %d", later))
-	case later != 0: // under ready, another part of its unit has changed
-		v.set(DropEvent, "")
+	case later != 0:
+		v.DropFor(later)
 	case v.File.Writing && !(v.Ready && v.File.Unfinished() != ""): // else its mount has died
 		v.await(v.File.Obstacle)
 		v.Wait.Own = true
@@ -212,6 +210,16 @@ func (j *Judge) JudgeFile(ctx context.Context, v *Verdict, owner fs.Cred, behind
 		v.set(HoldEvent, v.File.Unfinished())
 	}
 	return nil
+}
+
+// DropFor drops an arrival for which a later invocation stands. The file must have been looked at.
+// The log lists a version that no call will see. There is no such version if only another part of
+// the unit has changed.
+func (v *Verdict) DropFor(later fs.InvocationID) {
+	v.set(DropEvent, "")
+	if v.Ready && !v.File.IsDir() && !v.File.HasContentOf(&v.Inv.Event) {
+		v.Reason = fmt.Sprintf("this version is skipped, since the file has arrived again, as invocation %d", later)
+	}
 }
 
 // successor returns the invocation that stands for an arrival, or 0. The file must have been

@@ -141,7 +141,7 @@ func TestDecide(t *testing.T) {
 
 		"ready, whole":         {ready, nil, RunEvent, ""},
 		"ready, gone":          {ready, changes{remove}, DropEvent, "is gone"},
-		"ready, written again": {ready, changes{rewrite}, DropEvent, "has arrived again"},
+		"ready, written again": {ready, changes{rewrite}, DropEvent, "this version is skipped"},
 		"ready, open":          {ready, changes{reopen}, ParkEvent, "/a.csv"},
 		"ready, unfinished":    {ready, changes{markUnfinished}, HoldEvent, "cp was killed"},
 		"ready, released":      {ready, changes{markUnfinished, release}, RunEvent, ""},

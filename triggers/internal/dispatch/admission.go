@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/retry"
 	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
@@ -178,11 +179,13 @@ func (d *Dispatcher) endWait(v *admit.Verdict) {
 // dropJudged drops the invocations of the verdicts, and the arrivals that the admitted ones have
 // overtaken.
 func (d *Dispatcher) dropJudged(c *activeCall, dropped []admit.Verdict, admitted []fs.Invocation, spec *script.Spec) error {
-	var ops []fs.Op
-	ids := d.overtakenBy(admitted, spec)
-	if len(ids) > 0 {
-		ops = append(ops, &fs.Requeue{IDs: slices.Clone(ids), Drop: true})
+	dropped, err := d.addOvertaken(c, dropped, admitted, spec)
+	if err != nil {
+		return err
 	}
+
+	var ops []fs.Op
+	var ids []fs.InvocationID
 	for i := range dropped {
 		v := &dropped[i]
 		ids = append(ids, v.Inv.ID)
@@ -208,20 +211,46 @@ func (d *Dispatcher) dropJudged(c *activeCall, dropped []admit.Verdict, admitted
 	return nil
 }
 
-// overtakenBy returns the earlier arrivals that are back in the queue, and that the admitted
-// invocations supersede.
-func (d *Dispatcher) overtakenBy(admitted []fs.Invocation, spec *script.Spec) (ids []fs.InvocationID) {
+// addOvertaken adds the verdicts that drop the earlier arrivals which are back in the queue, and
+// which the admitted invocations supersede.
+func (d *Dispatcher) addOvertaken(
+	c *activeCall, dropped []admit.Verdict, admitted []fs.Invocation, spec *script.Spec,
+) ([]admit.Verdict, error) {
+	for i := range admitted {
+		for _, id := range d.overtakenBy(&admitted[i], spec) {
+			if slices.ContainsFunc(dropped, func(v admit.Verdict) bool { return v.Inv.ID == id }) {
+				continue
+			}
+
+			earlier, err := d.o.Meta.Invocation(c.ctx, id)
+			if registry.IgnoreGone(err) != nil {
+				return nil, err
+			}
+
+			v := admit.Verdict{Inv: &earlier, Ready: err == nil && admit.IsUnderReady(spec, &earlier.Event)}
+			earlier.ID = id // the scheduler must forget it, even if it has ended
+			if v.Ready {
+				if err := v.Look(c.ctx, d.o.Meta, c.trigger.Owner); err != nil {
+					return nil, err
+				}
+			}
+			v.DropFor(admitted[i].ID)
+			dropped = append(dropped, v)
+		}
+	}
+	return dropped, nil
+}
+
+// overtakenBy returns the IDs of those arrivals for one invocation.
+func (d *Dispatcher) overtakenBy(inv *fs.Invocation, spec *script.Spec) (ids []fs.InvocationID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	for i := range admitted {
-		inv := &admitted[i]
-		for _, id := range d.mu.q.Overtaken(inv) {
-			earlier := fs.Invocation{ID: id, Trigger: inv.Trigger, Event: fs.Event{Type: fs.EventArrive, Path: inv.Event.Path}}
-			mergeable := d.mu.q.WaitOf(&earlier).ForFile || inv.Event.IsFolderArrival() || spec.WantsReady(inv.Event.Path)
-			if mergeable && gate.Supersedes(inv, &earlier) {
-				ids = append(ids, id)
-			}
+	for _, id := range d.mu.q.Overtaken(inv) {
+		earlier := fs.Invocation{ID: id, Trigger: inv.Trigger, Event: fs.Event{Type: fs.EventArrive, Path: inv.Event.Path}}
+		mergeable := d.mu.q.WaitOf(&earlier).ForFile || inv.Event.IsFolderArrival() || spec.WantsReady(inv.Event.Path)
+		if mergeable && gate.Supersedes(inv, &earlier) {
+			ids = append(ids, id)
 		}
 	}
 	return ids

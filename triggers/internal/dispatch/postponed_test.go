@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -29,7 +30,7 @@ func TestPostponedEvents(t *testing.T) {
 
 	onStage(t, play, func(t *testing.T, s *stage) {
 		s.deploy("f", "//wake:on ready /in/*\n//wake:batch 10 1s\n"+handle)
-		for _, name := range []string{"done", "deleted", "moved", "rewritten", "archived"} {
+		for _, name := range []string{"done", "deleted", "moved", "rewritten", "archived", "purged", "displaced", "saved"} {
 			s.write("/in/"+name, "1")
 		}
 		time.Sleep(time.Minute)
@@ -39,9 +40,17 @@ func TestPostponedEvents(t *testing.T) {
 		s.write("/in/rewritten", "2")
 		s.write("/newer", "2")
 		s.move("/newer", "/in/archived")
+		s.move("/in/purged", "/purged")
+		s.remove("/purged")
+		s.move("/in/displaced", "/displaced")
+		s.write("/other", "2")
+		s.move("/other", "/displaced")
+		s.write("/newer", "2")
+		s.move("/newer", "/in/saved")
 		time.Sleep(time.Minute)
+		s.remove("/in/saved")
 		s.move("/in/archived", "/archived")
-		if paths, _ := s.waitingFor("f"); len(paths) != 6 || s.stats("f").Done != 1 {
+		if paths, _ := s.waitingFor("f"); len(paths) != 10 || s.stats("f").Done != 1 {
 			t.Errorf("%q wait, with the counts %+v", paths, s.stats("f"))
 		}
 
@@ -50,13 +59,45 @@ func TestPostponedEvents(t *testing.T) {
 		defer mu.Unlock()
 		slices.Sort(resumed)
 		want := []string{
-			"arrive /in/archived", "arrive /in/archived", "arrive /in/moved", "arrive /in/rewritten", "arrive /in/rewritten",
-			"remove /in/deleted",
+			"arrive /in/archived", "arrive /in/archived", "arrive /in/displaced", "arrive /in/moved", "arrive /in/purged",
+			"arrive /in/rewritten", "arrive /in/rewritten", "remove /in/deleted", "remove /in/saved", "remove /in/saved",
 		}
-		if stats := s.stats("f"); !slices.Equal(resumed, want) || stats.Done != 7 || stats.Failed != 0 {
+		if stats := s.stats("f"); !slices.Equal(resumed, want) || stats.Done != 11 || stats.Failed != 0 {
 			t.Errorf("it has resumed %q, with the counts %+v", resumed, stats)
 		}
 	})
+}
+
+func TestOverwrittenVersionIsListedAsSkipped(t *testing.T) {
+	for name, overwrite := range map[string]func(*stage){
+		"at once": func(s *stage) { s.write("/in/a", "2") },
+		"by a slow writer": func(s *stage) {
+			w := s.open("/in/a").add("2")
+			time.Sleep(time.Minute)
+			w.close()
+		},
+		"while a slow writer has the first": func(s *stage) {
+			s.open("/in/a")
+			time.Sleep(time.Minute)
+			s.write("/newer", "2")
+			s.move("/newer", "/in/a")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onStage(t, func(*scene) worker.Outcome { return succeeded }, func(t *testing.T, s *stage) {
+				s.deploy("f", "//wake:on ready /in/*\n//wake:batch 10 1s\n"+handle)
+				s.write("/in/a", "1")
+				overwrite(s)
+				time.Sleep(time.Minute)
+
+				s.wantStats("f", 1, 0, 0, 0)
+				skipped, _ := s.out.Since(0, func(e *calllog.Entry) bool { return e.Result == calllog.ResultDropped })
+				if len(skipped) != 1 || !strings.Contains(skipped[0].Error, "this version is skipped") {
+					t.Errorf("the log lists %+v", skipped)
+				}
+			})
+		})
+	}
 }
 
 func TestPostponeNeedsABatch(t *testing.T) {
