@@ -1,6 +1,7 @@
 package deliver
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"io/fs"
@@ -25,6 +26,24 @@ func (c *call) cleanUp() error {
 	c.at.Spent = ""
 	c.at.Hidden = ".wakefs-" + rand.Text() + ".part"
 	return nil
+}
+
+func (c *call) hiddenFolder() string { return path.Join(cmp.Or(Temp, To), c.at.Hidden) }
+
+// removeBrokenUploads removes the hidden folder of uploads that have not ended. Their files may
+// have been taken back, so that no further batch would remove the folder.
+func (c *call) removeBrokenUploads() error {
+	if c.at.Begun == "" {
+		return nil
+	}
+
+	if c.at.Account == accountID() {
+		c.at.Spent = c.at.Begun
+	} else {
+		c.Logf("%q may stay on the previous server, %s; have it removed", c.at.Begun, c.at.Account)
+	}
+	c.at.Begun, c.at.Account = "", ""
+	return c.cleanUp()
 }
 
 func leftoverFile(leftover string) string { return State + "/leftovers/" + path.Base(leftover) }

@@ -7,7 +7,7 @@
 // event. The event then waits until the server has the copy. The calls for postponed events run one
 // at a time, beside those for new files, and each commits one step:
 //
-//  1. Upload a batch into a hidden folder on the server, with a witness file.
+//  1. Record the path of a hidden folder on the server. Then upload a batch there, with a witness.
 //  2. Look for its files, rename the witness, and rename the files into To. So a file that is
 //     missing beside a renamed witness has been delivered by an earlier attempt.
 //  3. Remove the hidden folder.
@@ -115,6 +115,8 @@ var (
 // progress is the position of the steps.
 type progress struct {
 	Hidden   string     // the name of the hidden folder; each batch has its own
+	Begun    string     // before step 1, its path: an upload that breaks off commits nothing
+	Account  string     // the accountID of that path
 	Uploaded string     // from step 1 to 2, the folder in it with the files
 	Batch    []delivery // those files
 	Partner  string     // the partnerID of that upload
@@ -216,6 +218,12 @@ func (c *call) begin(due []delivery) error {
 		return c.beginPlainly(due)
 	}
 
+	// Held files are not announced until a name is free, or each try would cost a further login.
+	isAnnounced := c.at.Begun == c.hiddenFolder() && c.at.Account == accountID()
+	if !isAnnounced && slices.ContainsFunc(due, func(d delivery) bool { return d.note.Reason == "" }) {
+		return c.announceUpload()
+	}
+
 	folders, err := c.checkFolders()
 	if err != nil {
 		return err
@@ -224,16 +232,43 @@ func (c *call) begin(due []delivery) error {
 	if err != nil || len(due) == 0 {
 		return err
 	}
+	if !isAnnounced {
+		return c.announceUpload()
+	}
 	return c.upload(firstBatch(due), began, slices.Contains(folders, c.at.Hidden))
+}
+
+// announceUpload records where an upload will go, so that removeBrokenUploads finds what it leaves.
+func (c *call) announceUpload() error {
+	if err := c.tryLogin(); err != nil {
+		return err
+	}
+	if err := c.removeBrokenUploads(); err != nil {
+		return err
+	}
+	c.at.Begun, c.at.Account = c.hiddenFolder(), accountID()
+	return nil
+}
+
+// tryLogin checks the folders once for each change of the settings.
+func (c *call) tryLogin() error {
+	if c.at.Tried == c.settingsID() {
+		return nil
+	}
+	_, err := c.checkFolders()
+	if err == nil {
+		c.at.Tried = c.settingsID()
+	}
+	return err
 }
 
 // endScheduledRun does the work that belongs to no file.
 func (c *call) endScheduledRun() error {
-	if c.at.Tried != c.settingsID() { // so that a mistake shows before the first file
-		if _, err := c.checkFolders(); err != nil {
-			return err
-		}
-		c.at.Tried = c.settingsID()
+	if err := c.tryLogin(); err != nil { // so that a mistake shows before the first file
+		return err
+	}
+	if err := c.removeBrokenUploads(); err != nil {
+		return err
 	}
 	if err := c.removeLeftovers(); err != nil {
 		return err
@@ -259,6 +294,9 @@ func (c *call) postponeUndecided() (err error) {
 func (c *call) settingsID() string {
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, c.server, To, Temp, Upload)))
 }
+
+// accountID changes with the account that can reach a hidden folder.
+func accountID() string { return fmt.Sprintf("%q", []string{Kind, Server, User}) }
 
 // partnerID changes with the place to which files go.
 func partnerID() string { return fmt.Sprintf("%q", []string{Kind, Server, User, To}) }

@@ -177,7 +177,7 @@ func (p *partner) want(what string, imported ...string) {
 }
 
 func TestLostResponses(t *testing.T) {
-	for cut := 1; cut <= 12; cut++ {
+	for cut := 1; cut <= 13; cut++ {
 		p := newPartner(t)
 		p.cut = cut
 		p.add("a", "older")
@@ -199,7 +199,7 @@ func TestLostResponses(t *testing.T) {
 
 // A call may lack an event of the batch that is under way, and a later call may have it.
 func TestEventThatMissesACall(t *testing.T) {
-	for cut := 1; cut <= 6; cut++ {
+	for cut := 1; cut <= 7; cut++ {
 		p := newPartner(t)
 		p.cut = cut
 		p.add("a", "1")
@@ -216,7 +216,7 @@ func TestEventThatMissesACall(t *testing.T) {
 }
 
 func TestFileIsTakenBack(t *testing.T) {
-	for steps := range 3 { // the third step renames the file
+	for steps := range 4 { // the fourth step renames the file
 		for how, takeBack := range map[string]func(*partner){
 			"dropped": func(p *partner) { p.waiting = nil },
 			"deleted": func(p *partner) { p.remove("a") },
@@ -239,6 +239,34 @@ func TestFileIsTakenBack(t *testing.T) {
 			if isRejected := len(p.Host.Rejected) > 0; isRejected != (how == "deleted") {
 				t.Errorf("%s after %d steps: it has rejected %v", how, steps, p.Host.Rejected)
 			}
+		}
+	}
+}
+
+func TestWithdrawnFileLeavesTheServer(t *testing.T) {
+	for how, takeBack := range map[string]func(*partner){
+		"dropped": func(p *partner) { p.waiting = nil },
+		"deleted": func(p *partner) { p.remove("a") },
+	} {
+		p := newPartner(t)
+		p.Host.Run = func(cmd *wake.Cmd) int {
+			if cmd.Args[1] == "copy" { // each upload breaks off
+				p.cut = p.commands + 1
+			}
+			return p.rclone(cmd)
+		}
+		p.add("a", "wrong")
+		if failures := p.work(); failures == 0 || len(p.hidden) == 0 {
+			t.Fatalf("after %d failures, the server has %q", failures, p.hidden)
+		}
+
+		takeBack(p)
+		p.runSchedule()
+		p.want(how)
+
+		commands := p.commands
+		if p.runSchedule(); p.commands > commands {
+			t.Errorf("%s: an idle run has used the server", how)
 		}
 	}
 }
@@ -276,7 +304,7 @@ func TestEarlierQueueDoesNotReplaceANewerVersion(t *testing.T) {
 func TestNewInstallationSendsNothingOfTheLast(t *testing.T) {
 	p := newPartner(t)
 	p.add("a", "for the first partner")
-	if err := errors.Join(p.step(), p.step()); err != nil || len(p.hidden) == 0 {
+	if err := errors.Join(p.step(), p.step(), p.step()); err != nil || len(p.hidden) == 0 {
 		t.Fatalf("the server has %q: %v", p.hidden, err)
 	}
 
@@ -310,7 +338,7 @@ func TestQueueOfAnEarlierRelease(t *testing.T) {
 }
 
 func TestVanishedFileIsSentAgain(t *testing.T) {
-	for scan := 2; scan <= 4; scan++ {
+	for scan := 3; scan <= 5; scan++ {
 		p := newPartner(t)
 		p.scan = scan
 		p.add("a", "1")

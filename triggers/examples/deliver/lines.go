@@ -41,7 +41,7 @@ func isScheduledRun(e wake.Event) bool { return e.Type == wake.Every || isBell(e
 // release.
 func (c *call) formLines() error {
 	var own []delivery
-	isKept := map[string]bool{} // a deletion does not reach behind a version that was moved away
+	isKept := map[string]bool{} // a deletion that a newer version has followed was an overwrite
 	for i := len(c.events) - 1; i >= 0; i-- {
 		e := c.events[i]
 		if isScheduledRun(e) {

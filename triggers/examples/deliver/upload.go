@@ -22,7 +22,7 @@ func (c *call) upload(batch []delivery, began time.Time, hasAttempts bool) error
 		return c.holdAll(batch, "too many hidden folders are left on the server"+plainAdvice)
 	}
 
-	folder := path.Join(cmp.Or(Temp, To), c.at.Hidden, fmt.Sprint(began.UnixNano()))
+	folder := path.Join(c.hiddenFolder(), fmt.Sprint(began.UnixNano()))
 	if hasAttempts {
 		if err := c.removeAttemptsBefore(folder); err != nil && !errors.Is(err, fs.ErrPermission) {
 			return err
@@ -33,6 +33,7 @@ func (c *call) upload(batch []delivery, began time.Time, hasAttempts bool) error
 		return err
 	}
 
+	c.at.Begun, c.at.Account = "", ""
 	c.at.Uploaded, c.at.Partner, c.at.Marks = folder, partnerID(), true
 	if reason := failed[c.at.Hidden]; reason != nil {
 		return c.holdAll(batch, reason.Error()+plainAdvice)
