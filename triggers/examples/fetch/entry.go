@@ -104,7 +104,7 @@ func (e entry) needsPerson(now int64) bool {
 
 // fail notes a failure. The older the version is, the longer is the pause before the next try.
 func (e *entry) fail(c *wake.Context, err error) {
-	c.Logf("%q stays at the source: %v", e.Name, err)
+	c.Logf("%q is left for a later try: %v", e.Name, err)
 	now := c.Now().UnixMilli()
 	e.Failures++
 	e.Error = err.Error()
