@@ -22,7 +22,11 @@ func WasInterrupted(inv *fs.Invocation) bool {
 // judgeStep applies the rules for a step after the first.
 func (j *Judge) judgeStep(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict) error {
 	e := &v.Inv.Event
-	if spec.Batch > 0 && !e.IsFolderArrival() {
+	isRetried := WasInterrupted(v.Inv) && v.Inv.Retried()
+	isPostponed := spec.Batch > 0 && !e.IsFolderArrival()
+
+	// A version without batches may have interrupted the event, and then handled a newer file.
+	if isPostponed && !isRetried {
 		return j.judgePostponed(ctx, t, v)
 	}
 	// The file is the function's own, and its other calls may change it.
@@ -30,7 +34,6 @@ func (j *Judge) judgeStep(ctx context.Context, t *fs.Trigger, spec *script.Spec,
 		return j.judgeObstacle(ctx, v)
 	}
 
-	isRetried := WasInterrupted(v.Inv) && v.Inv.Retried()
 	if e.Input.Ino != 0 || isRetried {
 		now := Verdict{Inv: v.Inv, Ready: true}
 		if err := now.Look(ctx, j.Meta, t.Owner); err != nil {
@@ -40,6 +43,8 @@ func (j *Judge) judgeStep(ctx context.Context, t *fs.Trigger, spec *script.Spec,
 	}
 
 	switch {
+	case isPostponed && v.File.Gone():
+		return j.judgePostponed(ctx, t, v)
 	case isRetried && v.File.Gone():
 		v.set(DropEvent, "the file is gone")
 		return nil

@@ -126,6 +126,7 @@ func openMate(w *world) { w.open("a.sum") }
 
 func TestDecide(t *testing.T) {
 	const arrive, ready, pair = "arrive /*.csv", "ready /*.csv", "ready /*.csv\n//wake:needs {stem}.sum"
+	const batch = ready + "\n//wake:batch 10 1s"
 	type changes []func(*world)
 	for name, tt := range map[string]struct {
 		rule    string
@@ -161,6 +162,10 @@ func TestDecide(t *testing.T) {
 		"a step, on its own file": {ready, changes{takeStep, causeItself, rewrite}, RunEvent, ""},
 		"steps retried":           {ready, changes{takeStep, retrySteps}, RestartEvent, ""},
 		"steps retried, gone":     {ready, changes{takeStep, retrySteps, remove}, DropEvent, "is gone"},
+
+		"postponed, written again": {batch, changes{takeStep, rewrite}, RunEvent, ""},
+		"postponed, retried":       {batch, changes{takeStep, retrySteps, rewrite}, RestartEvent, ""},
+		"postponed, retried, gone": {batch, changes{takeStep, retrySteps, remove}, RunEvent, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, tt.rule)
