@@ -265,7 +265,8 @@ func TestWithdrawnFileLeavesTheServer(t *testing.T) {
 		p.want(how)
 
 		commands := p.commands
-		if p.runSchedule(); p.commands > commands {
+		p.runSchedule()
+		if p.commands > commands {
 			t.Errorf("%s: an idle run has used the server", how)
 		}
 	}

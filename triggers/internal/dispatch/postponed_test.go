@@ -69,26 +69,31 @@ func TestPostponedEvents(t *testing.T) {
 }
 
 func TestOverwrittenVersionIsListedAsSkipped(t *testing.T) {
+	play := func(s *scene) worker.Outcome {
+		if s.events[0].Size == 1 {
+			return worker.Outcome{Result: worker.Failed, Reason: "not yet", RetryAfter: 2 * time.Minute}
+		}
+		return succeeded
+	}
+
 	for name, overwrite := range map[string]func(*stage){
-		"at once": func(s *stage) { s.write("/in/a", "2") },
+		"at once": func(s *stage) { s.write("/in/a", "22") },
 		"by a slow writer": func(s *stage) {
 			w := s.open("/in/a").add("2")
 			time.Sleep(time.Minute)
 			w.close()
 		},
-		"while a slow writer has the first": func(s *stage) {
-			s.open("/in/a")
+		"and overtaken by the later arrival": func(s *stage) {
 			time.Sleep(time.Minute)
-			s.write("/newer", "2")
-			s.move("/newer", "/in/a")
+			s.write("/in/a", "22")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onStage(t, func(*scene) worker.Outcome { return succeeded }, func(t *testing.T, s *stage) {
-				s.deploy("f", "//wake:on ready /in/*\n//wake:batch 10 1s\n"+handle)
+			onStage(t, play, func(t *testing.T, s *stage) {
+				s.deploy("f", "//wake:on ready /in/*\n//wake:batch 10 1s\n//wake:order none\n"+handle)
 				s.write("/in/a", "1")
 				overwrite(s)
-				time.Sleep(time.Minute)
+				time.Sleep(2 * time.Minute)
 
 				s.wantStats("f", 1, 0, 0, 0)
 				skipped, _ := s.out.Since(0, func(e *calllog.Entry) bool { return e.Result == calllog.ResultDropped })
