@@ -123,6 +123,7 @@ type progress struct {
 	Marks    bool       // step 2 renames the witness, which release 0.8.0 did not
 	Spent    string     // from step 2 to 3, the path of the hidden folder
 	Tried    string     // the settingsID with which the schedule has tried the login
+	Warned   bool       // a report has named the queue of an earlier release
 
 	// Only releases 0.8.0 and 0.9.0 set these.
 	Plain   bool   // a plain upload of State/sending may have begun
@@ -174,7 +175,15 @@ func (c *call) step() error {
 		return err
 	}
 
+	mustWarn, err := c.hasUnreportedQueue()
+	if err != nil {
+		return err
+	}
+
 	switch {
+	case mustWarn: // at once, because the other steps may wait for the server
+		c.at.Warned = true
+		err = c.report()
 	case c.at.Uploaded != "":
 		err = c.publish()
 	case c.at.Spent != "" || c.at.Hidden == "":

@@ -338,6 +338,22 @@ func TestQueueOfAnEarlierRelease(t *testing.T) {
 	}
 }
 
+func TestEarlierQueueIsReportedDuringAnOutage(t *testing.T) {
+	p := newPartner(t)
+	p.Host.Run = func(*wake.Cmd) int { return 1 }
+	file := State + "/held/" + hashOf("a")
+	p.Write(file, "1")
+	if err := p.SetXattr(file, nameAttr, []byte("a")); err != nil {
+		t.Fatal(err)
+	}
+
+	p.send(wake.Arrive, State+"/bell")
+	p.work()
+	if !strings.Contains(p.Host.OwnProblems["files"], "count as done") {
+		t.Errorf("the problems are %q", p.Host.OwnProblems)
+	}
+}
+
 func TestVanishedFileIsSentAgain(t *testing.T) {
 	for scan := 3; scan <= 5; scan++ {
 		p := newPartner(t)

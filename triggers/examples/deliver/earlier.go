@@ -192,6 +192,14 @@ func (c *call) removeEarlier(d delivery) error {
 	return c.RemoveAll(folder)
 }
 
+func (c *call) hasUnreportedQueue() (bool, error) {
+	if c.at.Warned {
+		return false, nil
+	}
+	all, err := c.earlierHashes(earlierPlaces)
+	return len(all) > 0, err
+}
+
 // reportOnEarlier returns a line for a queue that is not empty. No other report knows its files.
 func (c *call) reportOnEarlier() ([]string, error) {
 	all, err := c.earlierHashes(earlierPlaces)
