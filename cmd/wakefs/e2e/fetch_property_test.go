@@ -178,7 +178,7 @@ func TestImporterGetsEachVersionInOrder(t *testing.T) {
 			d.add(name, fmt.Sprint(name, version))
 		}
 		d.add(held[version], held[version])
-		n.script("cd mnt && mkdir -p archive && " + fates[held[version]])
+		n.script("cd mnt && mkdir -p archive && %s", fates[held[version]])
 	}
 	d.eventually("the deletion has withdrawn its file", func() error {
 		if out := n.ok("function", "logs", "deliver"); !strings.Contains(out, `rejected "/results/withdrawn"`) {

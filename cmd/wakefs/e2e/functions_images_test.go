@@ -140,31 +140,38 @@ func TestContainerCases(t *testing.T) {
 
 	n.inFolder(`wakefs function new lost --image mnt/images/tool.tar --in /lost -- {file} /tmp/result.txt
 		echo x >x; wakefs function test lost --file x`, `left "/tmp/result.txt"`, "--volume")
+	n.inFolder(`mkdir mnt/scripts; printf '#!/bin/bash\ncat /conf/x.yml' >mnt/scripts/run; chmod +x mnt/scripts/run
+		wakefs function new own --image mnt/images/tool.tar -v /scripts:/s:ro -v /conf:/conf --entrypoint /s/run -- {file}
+		wakefs function test own --file x`, "setting")
 }
 
 func TestImageRefusals(t *testing.T) {
 	n := startNode(t)
 	n.write("images/tool.tar", toolImage(t, "one"))
+	n.write("images/shell.tar", string(imagetest.Docker(t, imagetest.Config{Entrypoint: []string{"bash", "-c"}}, imagetest.Files{})))
 	n.write("images/text.tar", "no archive")
 	n.script("cp mnt/images/tool.tar local.tar; mkdir models")
 
 	const tool = "--image mnt/images/tool.tar "
 	for flags, want := range map[string]string{
-		"--image pandoc/latex":                             "pulls nothing from a registry",
-		"--image local.tar":                                "copy it into the mount",
-		"--image mnt/images/text.tar":                      "docker save",
-		"--volume {dir}:/data -- true":                     "--volume needs the archive of an image",
-		tool + "--warm":                                    "--warm does not go with --image",
-		tool + "--with models":                             "--with does not go with --image",
-		tool + "--volume $PWD/models:/models":              "is not in wakefs",
-		tool + "--volume models:/models":                   "is not in wakefs",
-		tool + "--volume /none:/models:ro":                 "wakefs has no /none",
-		tool + "--volume {dir}:data":                       "write FOLDER:PATH",
-		tool + "--volume {dir}:/proc/x":                    "cannot be at",
-		tool + "--volume {dir}:/a --volume {out}:/a/b":     "overlap",
-		tool + "--in /data --volume {dir}:/data -- {file}": "does not have {file} at its own path",
-		tool + "-- sh -c 'cat {file}'":                     "could run as code",
-		tool + "--entrypoint ''":                           "no ENTRYPOINT or CMD",
+		"--image pandoc/latex":                                     "pulls nothing from a registry",
+		"--image local.tar":                                        "copy it into the mount",
+		"--image mnt/images/text.tar":                              "docker save",
+		"--volume {dir}:/data -- true":                             "--volume needs the archive of an image",
+		"--image mnt/images/shell.tar -- 'cat {file}'":             "  -- 'sort <",
+		"--image mnt/images/shell.tar -- sh -c 'cat $1' sh {file}": "leave out sh -c",
+		tool + "--rm":                                              "a container is always removed",
+		tool + "--warm":                                            "--warm does not go with --image",
+		tool + "--with models":                                     "--with does not go with --image",
+		tool + "--volume $PWD/models:/models":                      "is not in wakefs",
+		tool + "--volume models:/models":                           "is not in wakefs",
+		tool + "--volume /none:/models:ro":                         "wakefs has no /none",
+		tool + "--volume {dir}:data":                               "write FOLDER:PATH",
+		tool + "--volume {dir}:/proc/x":                            "cannot be at",
+		tool + "--volume {dir}:/a --volume {out}:/a/b":             "overlap",
+		tool + "--in /data --volume {dir}:/data -- {file}":         "does not have {file} at its own path",
+		tool + "-- sh -c 'cat {file}'":                             "could run as code",
+		tool + "--entrypoint ''":                                   "no ENTRYPOINT or CMD",
 	} {
 		if out := n.typed("wakefs function new f " + flags + " 2>&1; echo exit $?"); !strings.Contains(out, want) || strings.Contains(out, "exit 0") {
 			t.Errorf("%s: want %q:\n%s", flags, want, out)

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -86,4 +88,46 @@ func (o *Options) addImage(ctx context.Context, cache *worker.ImageCache, image 
 		return fmt.Errorf("cannot unpack %q: %w", image.Path, err)
 	}
 	return nil
+}
+
+// putVolumes copies the further folders of a function with an image from the mount. They are its
+// volumes, which may have the very script that it runs.
+func (o *Options) putVolumes(ctx context.Context, s *scratch, spec *script.Spec) error {
+	if spec.Image == nil {
+		return nil
+	}
+
+	for _, volume := range slices.Concat(spec.Read, spec.Write) {
+		local := o.Locate(volume)
+		if local == "" || slices.ContainsFunc(spec.Params, func(p script.Param) bool { return p.Value == volume }) {
+			continue
+		}
+
+		files, isFolder, err := samplesAt(local)
+		if errors.As(err, new(*OptionError)) {
+			return fmt.Errorf("the volume %q has more than the %d MiB that a test holds in memory; "+
+				"install the function with a folder of its own as --in, and try it there", volume, maxSamples>>20)
+		}
+		if err == nil && isFolder {
+			_, err = s.files.MkdirAll(ctx, &s.me, volume, 0o755)
+		}
+		for i := 0; i < len(files) && err == nil; i++ {
+			err = s.putWithMode(ctx, path.Join(volume, files[i].name), files[i])
+		}
+		if err != nil {
+			return fmt.Errorf("copy the volume %q for the test: %w", volume, err)
+		}
+	}
+	return nil
+}
+
+func (s *scratch) putWithMode(ctx context.Context, at string, f sample) error {
+	data, err := os.ReadFile(f.local)
+	if err != nil {
+		return err
+	}
+	if _, err := s.files.MkdirAll(ctx, &s.me, path.Dir(at), 0o755); err != nil {
+		return err
+	}
+	return s.files.WriteFile(ctx, &s.me, at, data, uint32(f.info.Mode().Perm()))
 }

@@ -73,15 +73,18 @@ func (o *Options) Run(ctx context.Context, report func(*admin.Trial)) error {
 		return err
 	}
 	defer s.close()
-	events, err := o.events(ctx, s, prog)
-	if err != nil {
-		return err
-	}
 	images, release, err := o.openImage(ctx, prog.Spec)
 	if err != nil {
 		return err
 	}
 	defer release()
+	if err := o.putVolumes(ctx, s, prog.Spec); err != nil {
+		return err
+	}
+	events, err := o.events(ctx, s, prog)
+	if err != nil {
+		return err
+	}
 	pool, err := o.newPool(prog, images)
 	if err != nil {
 		return err

@@ -154,6 +154,9 @@ func (n *NeededGrants) Advise(anywhere []string) string {
 	needsSandbox := func(grant string) bool { return !strings.HasPrefix(grant, grantTCP) }
 
 	missing := n.missing(anywhere)
+	if slices.Contains(missing, worker.GrantScratch) {
+		command = "`" + egress.AllowCommand(n.function) + " " + worker.GrantScratch + "`"
+	}
 	switch {
 	case len(missing) == 0:
 		return fmt.Sprintf("no single node may %s: run %s on a node", DescribeGrants(n.Grants, "and"), command)

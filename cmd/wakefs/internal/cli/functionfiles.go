@@ -221,6 +221,6 @@ func printRejections(out io.Writer, f *admin.Function) {
 	if f.RejectedInARow >= fs.RejectionsToAlarm {
 		inARow = fmt.Sprintf(", the last %d in a row", f.RejectedInARow)
 	}
-	fmt.Fprintf(out, "\n%s: has rejected %s%s; see `%s`\n", readable(f.Name), plural(int(f.Rejected), "file", "files"), inARow,
+	fmt.Fprintf(out, "\n%s: has rejected %s%s; `%s` lists those that are still rejected\n", readable(f.Name), plural(int(f.Rejected), "file", "files"), inARow,
 		commandLine("function", "files", f.Name))
 }

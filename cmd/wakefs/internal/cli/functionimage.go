@@ -31,6 +31,18 @@ var notWithImage = [][2]string{
 	{"compiled", "it is for a function in Go"},
 }
 
+// dockerFlags has advice for the flags of `docker run` that `function new` lacks.
+var dockerFlags = map[string]string{
+	"rm":      "a container is always removed",
+	"user":    "results get the owner of their input",
+	"u":       "results get the owner of their input",
+	"i":       "a call has no terminal, and no input",
+	"t":       "a call has no terminal, and no input",
+	"init":    "a container always has an init process",
+	"network": "name each server with --server HOST:PORT",
+	"net":     "name each server with --server HOST:PORT",
+}
+
 // checkImageFlags refuses the flags that need an image without one, and the reverse.
 func checkImageFlags(cmd *cobra.Command, o *wrap.Options) error {
 	flags := cmd.Flags()
@@ -82,8 +94,8 @@ func imageLocator(function string) func(inside string) string {
 		}
 
 		if origin := wrap.ReadOrigin(folder); origin != nil && origin.Archive != nil {
-			if at, _ := table.Locate(origin.Archive.Path); at == inside {
-				return origin.Archive.Path
+			if _, mount := table.Locate(origin.Archive.Path); mount != "" {
+				table = mountpoint.Table{mount: table[mount]}
 			}
 		}
 		return table.Find(inside)

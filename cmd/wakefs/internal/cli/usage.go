@@ -112,6 +112,10 @@ func nearFlag(cmd *cobra.Command, err error) string {
 	if !errors.As(err, &unknown) {
 		return ""
 	}
+	if why := dockerFlags[unknown.GetSpecifiedName()]; why != "" && cmd.Flags().Lookup("image") != nil {
+		return " (leave it out: " + why + ")"
+	}
+
 	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if !f.Hidden {

@@ -110,11 +110,12 @@ func (b *builder) parseVolume(word string) (v wake.Volume, err error) {
 		return v, fmt.Errorf("%s is not in wakefs; name {dir}, {out}, {file} or a folder in the mount, and copy its files there", given)
 	case isMissing && v.ReadOnly:
 		return v, fmt.Errorf("wakefs has no %s; create it first", v.Folder)
-	case v.ReadOnly && !b.o.sees(v.Folder):
-		b.o.Read = append(b.o.Read, v.Folder)
-	case !v.ReadOnly && exists(local) && !isFolder(local):
+	case slices.Contains([]string{b.o.In, b.o.Out}, v.Folder):
+	case v.ReadOnly:
+		addOnce(&b.o.Read, v.Folder)
+	case exists(local) && !isFolder(local):
 		return v, fmt.Errorf("%s is a file; add :ro, or name its folder", v.Folder)
-	case !v.ReadOnly && !slices.Contains([]string{b.o.In, b.o.Out}, v.Folder):
+	default:
 		addOnce(&b.o.Write, v.Folder)
 	}
 	return v, nil
@@ -148,6 +149,10 @@ func (b *builder) readArchive() error {
 		return usagef("the image has no ENTRYPOINT or CMD to run; add -- and a command")
 	}
 
+	b.codeFirst = len(entrypoint) > 0 && codeIn(b.Command, true)[len(entrypoint)] != nil
+	if b.codeFirst && len(b.o.Command) > 1 && is(shells, path.Base(b.o.Command[0])) && b.o.Command[1] == "-c" {
+		return usagef("the image's ENTRYPOINT is %s, which takes the code itself; leave out %s -c", ShellLine(entrypoint), b.o.Command[0])
+	}
 	if len(entrypoint) > 0 && len(b.o.Command) > 0 && path.Base(entrypoint[0]) == path.Base(b.o.Command[0]) {
 		b.warn("the image's ENTRYPOINT is %s already; leave that out of the command, as with `docker run`", ShellWord(entrypoint[0]))
 	}

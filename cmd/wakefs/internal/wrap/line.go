@@ -119,8 +119,12 @@ func (b *builder) checkLine() error {
 		found := placeholdersIn(word)
 		switch {
 		case code[i] != nil && len(found) > 0:
+			form := code[i].safeForm
+			if b.codeFirst {
+				form = form[strings.IndexByte(form, '\''):]
+			}
 			return usagef("%s is inside the code %s, where a file's name could run as code. Pass it as an argument:\n"+
-				"  -- %s\nIf these braces belong to the code, write \\%[1]s", found[0], ShellWord(word), code[i].safeForm)
+				"  -- %s\nIf these braces belong to the code, write \\%[1]s", found[0], ShellWord(word), form)
 		case code[i] != nil:
 			continue
 		case operator.MatchString(word) && !isSeparator(b.Command, i):

@@ -112,13 +112,14 @@ type builder struct {
 	o   Options
 	env environment
 
-	program  string   // as //wake:allow run has it
-	declared []string // for //wake:files; a directory ends in a slash
-	size     int      // of Files, in bytes
-	roots    []string // the local directories whose layout Files have
-	linked   []string // local paths that the script finds beside itself
-	keys     []string // local paths that are left out because they have private keys
-	home     string   // the user's home folder, or ""
+	program   string   // as //wake:allow run has it
+	declared  []string // for //wake:files; a directory ends in a slash
+	size      int      // of Files, in bytes
+	roots     []string // the local directories whose layout Files have
+	linked    []string // local paths that the script finds beside itself
+	keys      []string // local paths that are left out because they have private keys
+	codeFirst bool     // the entry point of an image takes the first word of the command as code
+	home      string   // the user's home folder, or ""
 
 	table         mountpoint.Table
 	sharedDir     string // the folder of wakefs that the current folder is, or ""

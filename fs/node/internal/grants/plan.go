@@ -101,7 +101,7 @@ func locate(r *admin.Right, scratch string) error {
 		r.Target = target
 	case admin.GrantScratch:
 		if scratch == "" {
-			return errors.New("it needs a folder on a local disk; name one with --scratch DIR")
+			return errors.New("it needs a folder on a local disk; name one with --scratch DIR in `wakefs function allow`")
 		}
 		r.Value = scratch
 	}
