@@ -57,6 +57,7 @@ func (s ImageState) Entry(grant string, user uint32) string {
 // StateOfImage is the inverse of Entry. ok is false for a node that does not unpack images.
 func StateOfImage(runnable []string, grant string, user uint32) (s ImageState, ok bool) {
 	s.IsReady, s.Failure = Grants(runnable, grant, user), GrantFailure(runnable, grant, user)
-	s.Percent, _ = strconv.Atoi(reasonAfter(runnable, unpacking+userEntry(grant, user)+"\n")) // 0 before it begins
+	// A node that has not begun has no entry.
+	s.Percent, _ = strconv.Atoi(reasonAfter(runnable, unpacking+userEntry(grant, user)+"\n"))
 	return s, slices.Contains(runnable, UnpacksImages)
 }

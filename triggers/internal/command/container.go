@@ -89,7 +89,7 @@ func newContainer(tree *image.Tree, spec *Spec, call Call) *Process {
 // adjustForImage completes the user namespace. The node's own ID is not in that of a root node.
 func adjustForImage(sys *syscall.SysProcAttr, i *sandboxinit.Image) {
 	sys.GidMappings[0].ContainerID = i.GID
-	sys.AmbientCaps = append(sys.AmbientCaps, unix.CAP_DAC_OVERRIDE) // the overlay closes its work directory
+	sys.AmbientCaps = append(sys.AmbientCaps, unix.CAP_DAC_OVERRIDE) // for the overlay
 	if i.IsForeign {
 		owner := ImageOwner()
 		sys.UidMappings[0].HostID, sys.GidMappings[0].HostID, sys.GidMappingsEnableSetgroups = owner, owner, true
@@ -137,7 +137,8 @@ func (l *Launcher) ProbeImages(withScratch bool) error {
 	if err != nil {
 		return err
 	}
-	if _, err := p.Wait(); p.result.Sandbox || !errors.Is(err, unix.ENOENT) { // it has got as far as the program
+	// A container that works gets as far as looking for the program.
+	if _, err := p.Wait(); p.result.Sandbox || !errors.Is(err, unix.ENOENT) {
 		return err
 	}
 	return nil

@@ -185,7 +185,8 @@ func (m *measurement) addRemoved(space *scratch, proc int) {
 			if !space.mayHold(target) || unix.Fstatat(proc, pid+"/fd/"+fd, &st, 0) != nil {
 				continue
 			}
-			if st.Nlink == 0 && (st.Dev == disk.Dev || space.container != nil) { // an overlay has its own device
+			// An overlay has a device of its own.
+			if st.Nlink == 0 && (st.Dev == disk.Dev || space.container != nil) {
 				m.add(&st)
 			}
 		}

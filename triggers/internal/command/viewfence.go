@@ -27,7 +27,8 @@ func mayLook(host wake.Host, p string) bool {
 	return !ok || fence.MayLook(p)
 }
 
-// isStrict reports whether the program is a command line in an image, or with the record of its terminal.
+// isStrict reports whether the program is a command line in an image, or with the record of its
+// terminal.
 func (v *view) isStrict() bool { return v.typed != nil && (v.typed.inImage || v.typed.IsRecorded()) }
 
 func isCache(p string) bool { return slices.ContainsFunc(strings.Split(p, "/"), terminal.IsCache) }

@@ -50,7 +50,8 @@ func (d *Dispatcher) WaitsOf(inv *fs.Invocation) []wait.Wait {
 
 func isPostponed(w *sched.Wait, now int64) bool { return w.Until > now && !w.Cause.OfCluster() }
 
-// standstillLocked returns why no event of a function can run until a person acts, or a node has its image.
+// standstillLocked returns why no event of a function can run until a person acts, or a node has
+// its image.
 func (d *Dispatcher) standstillLocked(trigger string) (list []wait.Wait) {
 	t := d.mu.triggers[trigger]
 	if t.Disabled {

@@ -4,7 +4,7 @@
 // the disk last, so no link of an image is ever followed on the machine.
 //
 //   - unpack.go: the entry points; archive.go, streams.go, layers.go: the one pass over an archive
-//   - manifest.go: choosing its image; tree.go: applying the layers; output.go: the files on the disk
+//   - manifest.go: choosing its image; tree.go: applying the layers; output.go: writing the files
 //   - cache.go: the unpacked images of a node; cacheroom.go: how much of the disk they may take
 //   - user.go: the IDs and the home folder of an image's USER
 package image

@@ -93,8 +93,8 @@ func TestBombs(t *testing.T) {
 	}
 }
 
-// TestEndlessHeaders has a stream of headers that describe no entry. It begins near the limit, since
-// 12 GiB take too long.
+// TestEndlessHeaders has a stream of headers that describe no entry. It begins near the limit,
+// since 12 GiB take too long.
 func TestEndlessHeaders(t *testing.T) {
 	blocks := header(t, &tar.Header{Name: strings.Repeat("n", 200), Format: tar.FormatPAX})
 	s := newScanner(t.Context(), nil)

@@ -141,7 +141,8 @@ func deviceOf(dir string) (uint64, error) {
 	return st.Dev, err
 }
 
-// sendDirs gives the node the sandbox's /proc, and the directory of the files that it has in memory.
+// sendDirs gives the node the sandbox's /proc, and the directory of the files that it has in
+// memory.
 func sendDirs(memory int) error {
 	proc, err := unix.Open("/proc", unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {

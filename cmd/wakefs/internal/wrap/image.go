@@ -145,7 +145,8 @@ func (b *builder) readArchive() error {
 	if len(b.o.Command) > 0 {
 		command = b.o.Command
 	}
-	if b.Command = slices.Concat(entrypoint, command); len(b.Command) == 0 {
+	b.Command = slices.Concat(entrypoint, command)
+	if len(b.Command) == 0 {
 		return usagef("the image has no ENTRYPOINT or CMD to run; add -- and a command")
 	}
 
@@ -183,7 +184,7 @@ func (b *builder) checkContainer() error {
 		Line: slices.Concat(b.Command, b.o.Env, []string{b.o.Workdir}),
 	}
 	for _, v := range b.volumes {
-		if !path.IsAbs(v.Folder) { // a placeholder stands for a folder that no path in the container spells
+		if !path.IsAbs(v.Folder) { // a placeholder, which differs from any path of the container
 			v.Folder = "/" + v.Folder
 		}
 		c.Volumes = append(c.Volumes, v)
