@@ -55,7 +55,7 @@ RACE := -race -gcflags=all=-dwarf=false $(foreach p,$(COMPUTE),'-gcflags=$(p)=-d
 RACE_TEST = $(PLAIN_NODES) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS)
 # Tests that are too long for `make test-all`, or need an idle machine, have a build tag.
 # The last -tags wins, so these repeat the one above.
-ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints,kubernetes,mounts,libraries,wide,release,limits,lint
+ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints,kubernetes,images,mounts,libraries,wide,release,limits,lint
 files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' .)
 # $(call tagged,TAG): the arguments of `go test` for the tests with that tag, and for no others.
 tagged = -tags=pebblegozstd,$(1) -count=1 \

@@ -24,7 +24,7 @@ jobs:
           fetch-depth: 0 # make upgrade builds the releases
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v3
-        if: contains(fromJSON('["nightly", "kubernetes", "other-server"]'), inputs.target)
+        if: contains(fromJSON('["nightly", "images", "kubernetes", "other-server"]'), inputs.target)
       # The runner's AppArmor policy applies in the container too, and the tests need the sandbox.
       - name: Let ordinary users mount in a user namespace
         run: |

@@ -1,0 +1,3 @@
+dependencies:
+  - python=3.12
+  - numpy
