@@ -36,6 +36,7 @@ type config struct {
 	dir    string   // for data, mount and the local side; temporary if empty
 	beside string   // the other side; a directory on the same disk if empty
 	peers  []string // the scripts that run other file systems
+	image  string   // the archive of an image with ffmpeg; none if empty
 	disks  int      // disk folders of the node
 	rounds int      // measurements per workload and side
 	files  int      // number of files in the growth step
@@ -165,6 +166,8 @@ func command() *cobra.Command {
 		"compare the step s3 with this `SERVER`: a script that runs it, or http://ACCESS_KEY:SECRET@HOST:PORT/BUCKET; "+
 			"with several, the best counts")
 	f.StringVar(&c.jobRows, "main-job-rows", "", "run only the rows of the step main-job whose name matches this `REGEX`")
+	f.StringVar(&c.image, "image", "",
+		"the absolute path of an image's `ARCHIVE` with ffmpeg, for the calls of the step images; needs root and podman")
 	f.IntVar(&c.disks, "disks", 3, "disk folders of the node")
 	f.IntVar(&c.rounds, "rounds", 3, "measurements per workload and side; the median counts")
 	f.IntVar(&c.files, "files", 0,

@@ -108,9 +108,7 @@ func (b *bench) transcode(ctx context.Context, n *node) error {
 		return nil
 	}
 	for _, dir := range []string{n.mount, b.local} {
-		err := bare(fmt.Sprintf("ffmpeg -v error -f lavfi -i testsrc2=d=%d:s=1280x720 -c:v mpeg4 -q:v 3 %s/in.mov",
-			b.sizes.video/time.Second, dir))
-		if err != nil {
+		if err := b.makeVideo(ctx, dir+"/in.mov"); err != nil {
 			return err
 		}
 	}
@@ -127,6 +125,11 @@ func (b *bench) transcode(ctx context.Context, n *node) error {
 		b.report.add(false, []sample{{programTranscode, took}})
 	}
 	return errors.Join(os.Remove(b.local+"/in.mov"), os.Remove(b.local+"/out.mp4"))
+}
+
+func (b *bench) makeVideo(ctx context.Context, path string) error {
+	source := fmt.Sprintf("testsrc2=d=%d:s=1280x720", b.sizes.video/time.Second)
+	return program(ctx, "ffmpeg", "-v", "error", "-f", "lavfi", "-i", source, "-c:v", "mpeg4", "-q:v", "3", path)
 }
 
 // runJob has programScript run the commands, and returns the seconds that they took.
