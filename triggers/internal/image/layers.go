@@ -85,7 +85,8 @@ func (s *scanner) scanLayer(m *member) error {
 
 // scanEntry returns nil for a header that describes no file.
 func (s *scanner) scanEntry(h *tar.Header, content io.Reader, lastDir *string) (*entry, error) {
-	if s.entries++; s.entries > MaxEntries {
+	s.entries++
+	if s.entries > MaxEntries {
 		return nil, s.stop(errTooManyEntries)
 	}
 	if h.Typeflag == tar.TypeXGlobalHeader {

@@ -133,7 +133,8 @@ func (s *search) addDocker() error {
 
 // addOCI adds the images of an index or a manifest.
 func (s *search) addOCI(name string) error {
-	if s.manifests++; s.manifests > maxManifests {
+	s.manifests++
+	if s.manifests > maxManifests {
 		return errSeveralImages
 	}
 

@@ -56,7 +56,8 @@ func (o *output) contentOf(e *entry) string { return o.contents + "/" + strconv.
 // create creates the file for an entry's content.
 func (o *output) create(e *entry) (*os.File, error) {
 	blocks := int64(e.blocks)
-	if o.files++; o.files%100 == 0 {
+	o.files++
+	if o.files%100 == 0 {
 		blocks++ // for the numbers in the directory
 	}
 	if err := o.reserve(blocks); err != nil {

@@ -56,7 +56,8 @@ func (m *meter) Read(p []byte) (int, error) {
 
 	n, err := m.r.Read(p)
 	m.ended = err == io.EOF
-	if *m.total += int64(n); *m.total > maxStream {
+	*m.total += int64(n)
+	if *m.total > maxStream {
 		return 0, m.s.stop(errTooManyBytes)
 	}
 	return n, err

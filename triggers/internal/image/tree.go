@@ -82,7 +82,8 @@ func (t *tree) child(dir *node, name string) *node {
 
 // put gives the name of one entry to another, in place of whatever had that name.
 func (t *tree) put(dir *node, named, e *entry) (*node, error) {
-	if t.names++; t.names > MaxEntries {
+	t.names++
+	if t.names > MaxEntries {
 		return nil, errTooManyEntries
 	}
 
@@ -102,7 +103,8 @@ func (t *tree) put(dir *node, named, e *entry) (*node, error) {
 }
 
 func (t *tree) step() error {
-	if t.steps++; t.steps > maxSteps {
+	t.steps++
+	if t.steps > maxSteps {
 		return tooLarge("16 million folders and links in the paths of its files")
 	}
 	return nil
@@ -111,7 +113,8 @@ func (t *tree) step() error {
 // apply puts a layer on top of the tree.
 func (t *tree) apply(ctx context.Context, entries []*entry) error {
 	// A manifest may list a layer many times.
-	if t.entries += len(entries); t.entries > MaxEntries {
+	t.entries += len(entries)
+	if t.entries > MaxEntries {
 		return errTooManyEntries
 	}
 
@@ -191,7 +194,8 @@ func (t *tree) linkTarget(target string) (*entry, error) {
 	if n == nil || n.entry.kind == kindDir {
 		return nil, errNoTarget
 	}
-	if n.entry.links++; n.entry.links > maxHardLinks {
+	n.entry.links++
+	if n.entry.links > maxHardLinks {
 		return nil, tooLarge("60,000 hard links to one file")
 	}
 	return n.entry, nil
@@ -221,7 +225,8 @@ func (t *tree) resolve(dirName string, write bool) (*node, error) {
 	pending := append(make([]string, 0, 4), dirName) // the rest of the path, and of each link in it
 	for links := 0; len(pending) > 0; {
 		name, rest, _ := strings.Cut(pending[len(pending)-1], "/")
-		if pending[len(pending)-1] = rest; rest == "" {
+		pending[len(pending)-1] = rest
+		if rest == "" {
 			pending = pending[:len(pending)-1]
 		}
 		if err := t.step(); err != nil {
@@ -240,7 +245,8 @@ func (t *tree) resolve(dirName string, write bool) (*node, error) {
 		switch {
 		case n != nil && n.entry.kind == kindDir:
 		case n != nil && n.entry.kind == kindSymlink:
-			if links++; links > maxSymlinks {
+			links++
+			if links > maxSymlinks {
 				return nil, errLoop
 			}
 			if path.IsAbs(n.entry.target()) {

@@ -327,7 +327,8 @@ func TestOtherErrors(t *testing.T) {
 		for allowed := 0; ; allowed++ {
 			calls := 0
 			_, err := Unpack(t.Context(), bytes.NewReader(archive), t.TempDir(), Options{Owner: -1, Reserve: func(int64) error {
-				if calls++; calls == allowed+1 {
+				calls++
+				if calls == allowed+1 {
 					return syscall.EDQUOT
 				}
 				return nil
