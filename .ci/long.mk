@@ -1,8 +1,8 @@
 # The targets that are too long for the gate, or need an idle machine. The Makefile includes this file.
 
 # The gate has fixed seeds. The long targets take a new one, unless WAKEFS_SEED is set.
-LONG := campaign compiled databases fuzz-scripts jobs kernels kubernetes libraries limits model mounts \
-  other-server posix race-all samples schedules seeds small soak soak-cluster stress survive systemd \
+LONG := campaign compiled databases fuzz-scripts images jobs kernels kubernetes libraries limits model \
+  mounts other-server posix race-all samples schedules seeds small soak soak-cluster stress survive systemd \
   test-machines test-release upgrade whole-files wide
 SEED := $(or $(WAKEFS_SEED),$(shell echo $$((1 + RANDOM * 32768 + RANDOM))))
 $(LONG): export WAKEFS_SEED := $(SEED)
@@ -208,15 +208,28 @@ kubernetes: deps build csi bin/kubernetes/bin/kubelet ## the manifests on a real
 	@./.ci/deps containerd runc containernetworking-plugins busybox-static iproute2
 	PATH="$(CURDIR)/bin/kubernetes/bin:$$PATH" $(GO) test -v -timeout 40m $(call tagged,kubernetes)
 
+# Has the built images. Other users must be able to reach it, which a checkout may not allow.
+IMAGES ?= /var/cache/wakefs-images
+
+.PHONY: images
+images: deps build ## commands in ten container images, compared with podman; needs root and micromamba
+	@./.ci/deps containers fuse3
+	./.ci/build-images $(IMAGES)
+	$(PLAIN_NODES) WAKEFS_IMAGES=$(abspath $(IMAGES)) ./.ci/with-fuse 666 $(GO) test -v -timeout 1h $(call tagged,images)
+
 .PHONY: soak
 soak: deps build ## one node, 300 rounds of kills, lost or corrupt disks, lost or stale metadata
 	$(PLAIN_NODES) $(GO) test -v -timeout 5h $(call tagged,soak)
 
+# Only root can build an image, and give podman its namespaces.
+BENCH_IMAGE = $(if $(filter 0,$(shell id -u)),$(abspath $(IMAGES))/ffmpeg.tar)
+
 .PHONY: bench
 bench: deps build ## compare a node with the local disk (an hour; BENCH_FLAGS=--quick takes minutes)
 	@./.ci/deps iproute2 strace rsync inotify-tools sqlite3 python3-numpy
+	$(if $(BENCH_IMAGE),./.ci/deps containers ffmpeg && ./.ci/build-images $(IMAGES) ffmpeg)
 	$(GO) build -o bin/wakefs-bench ./bench
-	./bin/wakefs-bench --wakefs bin/wakefs $(BENCH_FLAGS)
+	./bin/wakefs-bench --wakefs bin/wakefs --image '$(BENCH_IMAGE)' $(BENCH_FLAGS)
 
 .PHONY: screenshots
 screenshots: deps build bin/axe.min.js ## save each page of the console in bin/screenshots, and the manual's pictures

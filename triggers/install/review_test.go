@@ -75,6 +75,10 @@ var widenings = map[string][]struct{ old, next, wider string }{
 		{"allow run sh; allow path /opt/a", "allow run sh; allow path /opt/a/b", ""},
 		{"allow run sh; allow path /opt/a", "allow run sh; allow path /opt", "node paths /opt"},
 	},
+	"Image": {
+		{"image /a.tar " + strings.Repeat("a", 64), "image /a.tar " + strings.Repeat("b", 64), "image /a.tar (sha256 bbbbbbbbbbbb)"},
+		{"image /a.tar " + strings.Repeat("a", 64), "", ""},
+	},
 	"Compiled":  {{"", "compiled", "code " + compiledText}, {"compiled", "", ""}},
 	"Usage":     {{"", "allow usage /t", "usage " + usageText + "/t"}, {"allow usage /t", "", ""}},
 	"Status":    {{"", "allow status", "status " + statusText}, {"allow status", "", ""}},

@@ -22,7 +22,7 @@ func (o *Options) openImage(ctx context.Context, spec *script.Spec) (cache *work
 	if spec.Image == nil {
 		return nil, func() {}, nil
 	}
-	if o.Locate == nil || o.Locate(spec.Image.Path) == "" {
+	if o.Mount == nil || o.Mount.Locate(spec.Image.Path) == "" {
 		return nil, nil, fmt.Errorf("the function's image is %q in wakefs, and no mount of this machine has that; "+
 			"mount wakefs, or put the archive back", spec.Image.Path)
 	}
@@ -59,7 +59,7 @@ func lockImageCache() (*os.File, error) {
 }
 
 func (o *Options) addImage(ctx context.Context, cache *worker.ImageCache, image *script.Image) error {
-	archive, err := os.Open(o.Locate(image.Path))
+	archive, err := os.Open(o.Mount.Locate(image.Path))
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (o *Options) putVolumes(ctx context.Context, s *scratch, spec *script.Spec)
 	}
 
 	for _, volume := range slices.Concat(spec.Read, spec.Write) {
-		local := o.Locate(volume)
+		local := o.Mount.Locate(volume)
 		if local == "" || slices.ContainsFunc(spec.Params, func(p script.Param) bool { return p.Value == volume }) {
 			continue
 		}

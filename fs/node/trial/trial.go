@@ -32,9 +32,13 @@ type Options struct {
 	Values   *Values   // nil to use only those beside the script
 	Programs *Programs // nil if the script's programs need no settings
 	Log      io.Writer // receives the warnings of a build; may be nil
+	Mount    Mount     // needed for a function with an image
+}
 
-	// Locate returns where this machine has a file of wakefs, or "". An image needs it.
-	Locate func(path string) string
+// A Mount shows wakefs on this machine.
+type Mount interface {
+	// Locate returns the local path of an existing file or folder of wakefs, or "".
+	Locate(path string) string
 }
 
 // Values are values of a script's parameters, by name.

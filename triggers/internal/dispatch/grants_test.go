@@ -16,7 +16,7 @@ func TestCallsGoWhereTheirNeedsAreMet(t *testing.T) {
 		{"//wake:allow tcp db:5432", "--allow-tcp db:5432",
 			"no node may connect to db:5432: run `wakefs function allow f` on a node"},
 		{"//wake:allow run sh\n//wake:allow loopback", worker.GrantLoopback, "a loopback network: run `wakefs function allow f`"},
-		{"//wake:allow run sh\n//wake:budget scratch=1GiB", worker.GrantScratch, "scratch space: run `wakefs function allow f`"},
+		{"//wake:allow run sh\n//wake:budget scratch=1GiB", worker.GrantScratch, "scratch space: run `wakefs function allow f --scratch DIR`"},
 		{"//wake:allow run /tools/convert", worker.GrantFiles, "kept in wakefs: run `wakefs function allow f`"},
 	} {
 		onStage(t, byName, func(t *testing.T, s *stage) {

@@ -33,12 +33,13 @@ var notWithImage = [][2]string{
 
 // dockerFlags has advice for the flags of `docker run` that `function new` lacks.
 var dockerFlags = map[string]string{
-	"rm":      "a container is always removed",
-	"user":    "results get the owner of their input",
-	"u":       "results get the owner of their input",
-	"i":       "a call has no terminal, and no input",
-	"t":       "a call has no terminal, and no input",
-	"init":    "a container always has an init process",
+	"e":       "write --env",
+	"rm":      "leave it out: a container is always removed",
+	"user":    "leave it out: results get the owner of their input",
+	"u":       "leave it out: results get the owner of their input",
+	"i":       "leave it out: a call has no terminal, and no input",
+	"t":       "leave it out: a call has no terminal, and no input",
+	"init":    "leave it out: a container always has an init process",
 	"network": "name each server with --server HOST:PORT",
 	"net":     "name each server with --server HOST:PORT",
 }
@@ -84,22 +85,23 @@ func refreshImage(log io.Writer, origin *wrap.Origin) error {
 	return nil
 }
 
-// imageLocator returns trial.Options.Locate. It prefers the mount that the function was written in.
-func imageLocator(function string) func(inside string) string {
-	return func(inside string) string {
-		table, _ := mountpoint.ReadTable() // without it, nothing counts as mounted
-		folder, _ := filepath.Abs(function)
-		if strings.HasSuffix(folder, ".go") {
-			folder = filepath.Dir(folder)
-		}
+// A mountOfFunction is the trial.Mount for the local function of that name: the mount that had its
+// archive when it was written, or else any.
+type mountOfFunction string
 
-		if origin := wrap.ReadOrigin(folder); origin != nil && origin.Archive != nil {
-			if _, mount := table.Locate(origin.Archive.Path); mount != "" {
-				table = mountpoint.Table{mount: table[mount]}
-			}
-		}
-		return table.Find(inside)
+func (function mountOfFunction) Locate(inside string) string {
+	table, _ := mountpoint.ReadTable() // without it, nothing counts as mounted
+	folder, _ := filepath.Abs(string(function))
+	if strings.HasSuffix(folder, ".go") {
+		folder = filepath.Dir(folder)
 	}
+
+	if origin := wrap.ReadOrigin(folder); origin != nil && origin.Archive != nil {
+		if _, mount := table.Locate(origin.Archive.Path); mount != "" {
+			table = mountpoint.Table{mount: table[mount]}
+		}
+	}
+	return table.Find(inside)
 }
 
 // imagePoll is how often a command asks how far the nodes have come with an image.

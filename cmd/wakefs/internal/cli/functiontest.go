@@ -38,7 +38,7 @@ The files that //wake:needs names are taken from beside the sample.`,
   wakefs function test tidy.go --file downloads --as /tmp`,
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			o.Script, o.Log, o.Locate = a[0], cmd.ErrOrStderr(), imageLocator(a[0])
+			o.Script, o.Log, o.Mount = a[0], cmd.ErrOrStderr(), mountOfFunction(a[0])
 			given, err := parseValues(values)
 			if err != nil {
 				return err

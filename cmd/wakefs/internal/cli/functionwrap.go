@@ -26,7 +26,7 @@ func commandFlags(o *wrap.Options) *pflag.FlagSet {
 	f.StringVar(&o.Every, "every", "", "handle all files on a schedule, such as '0 3 * * *' in this machine's zone, and not when they arrive")
 	f.BoolVar(&o.Flat, "flat", false, "all results go into --out, also those of files in subfolders")
 	f.StringVar(&o.Stdout, "stdout", "", "the file that gets what the command prints, such as '{out}/{stem}.txt'")
-	f.StringArrayVarP(&o.Env, "env", "e", nil, "NAME=VALUE sets a variable for the command; NAME alone takes its value from here")
+	f.StringArrayVar(&o.Env, "env", nil, "NAME=VALUE sets a variable for the command; NAME alone takes its value from here")
 	f.StringArrayVar(&o.Secrets, "secret", nil, "a variable whose value is the secret of the same name")
 	f.StringArrayVar(&o.Servers, "server", nil, "HOST:PORT of a server that the command connects to")
 	f.BoolVar(&o.Loopback, "loopback", false, "let the command's processes connect to each other")

@@ -113,7 +113,7 @@ func nearFlag(cmd *cobra.Command, err error) string {
 		return ""
 	}
 	if why := dockerFlags[unknown.GetSpecifiedName()]; why != "" && cmd.Flags().Lookup("image") != nil {
-		return " (leave it out: " + why + ")"
+		return " (" + why + ")"
 	}
 
 	var names []string
