@@ -19,7 +19,7 @@ import (
 //     unhealthy, groups with a smaller scheme over the others take over.
 //   - There are about as many writable groups as servers, with data and parity in different orders,
 //     plus spare groups (see addSpares).
-//   - Each server gets its share of the shards, however late it has joined (see evenOut, weigh).
+//   - Each server gets its share of the shards, however late it has joined (evenOut, widen, weigh).
 //   - A lost member is replaced by a healthy server outside the group, if one has room.
 //   - Members move off draining disks, and out of domains that hold too many. A group that has too
 //     little parity for that gets more (see rebalance).

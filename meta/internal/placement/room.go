@@ -105,7 +105,10 @@ func (p *planner) newRoomPlan(groups []fs.PG) (r roomPlan, needed bool) {
 	}
 	size, _ := conscience.Capacity(empty, p.target)
 	r.room, r.unusable = conscience.Capacity(r.disks, p.target)
-	return r, r.room < lowMark(size) && slices.Max(r.unusable) > minMoveRoom
+
+	// A rebuild stops just above the low mark, and may go on after the moves.
+	isShortOfRoom := r.room < lowMark(size) || p.budget().Headroom() == 0
+	return r, isShortOfRoom && slices.Max(r.unusable) > minMoveRoom
 }
 
 func isShort(c conscience.Candidate) bool { return c.Free < lowMark(c.Size) }

@@ -85,23 +85,32 @@ func (p *planner) evenOut(groups []fs.PG, reserve []int) []fs.PG {
 		}
 	}
 
-	newest := slices.MaxFunc(p.healthy, func(a, b conscience.Candidate) int { return cmp.Compare(a.Info.ID, b.Info.ID) })
-	for i, share := range conscience.Shares(p.byStanding(p.healthy), p.scheme, p.writeTarget) {
-		id := p.healthy[i].Info.ID
+	shares := conscience.Shares(p.byStanding(p.healthy), p.scheme, p.writeTarget)
+	s.exchange(shares)
+	for s.widen(shares) {
+		s.exchange(shares)
+	}
+
+	made := slices.DeleteFunc(s.groups[len(p.pgs):], func(pg fs.PG) bool { return !pg.Writable })
+	return s.groups[:len(p.pgs)+len(made)]
+}
+
+// exchange is evenOut for the present number of open groups.
+func (s *sharing) exchange(shares []float64) {
+	newest := slices.MaxFunc(s.healthy, func(a, b conscience.Candidate) int { return cmp.Compare(a.Info.ID, b.Info.ID) })
+	for i, share := range shares {
+		id := s.healthy[i].Info.ID
 		s.due[id] = wholeGroups(share*float64(len(s.open)), id == newest.Info.ID)
 	}
 
 	for again := true; again; {
 		again = false
-		for _, c := range p.healthy {
+		for _, c := range s.healthy {
 			if s.surplus(c.Info.ID) < 0 && s.admit(c.Info.ID) {
 				again = true
 			}
 		}
 	}
-
-	made := slices.DeleteFunc(s.groups[len(p.pgs):], func(pg fs.PG) bool { return !pg.Writable })
-	return s.groups[:len(p.pgs)+len(made)]
 }
 
 // wholeGroups rounds a share of the groups up or down, to at least one. Equal disks differ a little

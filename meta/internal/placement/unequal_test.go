@@ -317,36 +317,48 @@ func TestScoresDecideShares(t *testing.T) {
 		{[][]uint64{{2 * size}, one, one, one}, []float64{25, 100, 100, 100}, []float64{33, 22, 22, 22}},
 		{[][]uint64{two, two, one, one}, []float64{25, 25, 100, 100}, []float64{33, 33, 17, 17}},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			s := newSite(t, testkit.Rand(t), c.sizes)
-			s.tick(time.Second)
-			for node, score := range c.scores {
-				s.idle[fmt.Sprint("box", node)] = (score - 25) / 75
-			}
-			for range 120 {
-				s.tick(time.Second)
-			}
-			s.checkProtected()
-
-			for range 40 {
-				s.put(250)
-				s.tick(time.Second)
-			}
-			got, total := make([]float64, len(c.sizes)), 0.0
-			for _, disk := range s.m.Servers {
-				var node int
-				_, _ = fmt.Sscanf(disk.Node(), "box%d", &node) // join has made the name
-				got[node] += float64(s.used[disk.ID])
-				total += float64(s.used[disk.ID])
-			}
-			for node := range got {
-				got[node] = math.Round(100 * got[node] / total)
-			}
-			if !slices.EqualFunc(got, c.want, func(a, b float64) bool { return math.Abs(a-b) <= 5 }) {
-				t.Errorf("nodes with the disks %v and the scores %v get %v %%, want %v", c.sizes, c.scores, got, c.want)
-			}
-		})
+		checkShares(t, testkit.Rand(t), c.sizes, c.scores, c.want)
 	}
+}
+
+// With this seed, no weights of the first groups give the two large nodes equal shares.
+func TestSharesNeedAFurtherGroup(t *testing.T) {
+	t.Setenv("WAKEFS_SEED", "559531754")
+	one, two := []uint64{1000}, []uint64{1000, 1000}
+	checkShares(t, testkit.Rand(t), [][]uint64{two, two, one, one, one}, []float64{25, 25, 100, 100, 100}, []float64{12, 12, 25, 25, 25})
+}
+
+// checkShares expects each node to get a percentage of all shards.
+func checkShares(t *testing.T, rng *rand.Rand, sizes [][]uint64, scores, want []float64) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, rng, sizes)
+		s.tick(time.Second)
+		for node, score := range scores {
+			s.idle[fmt.Sprint("box", node)] = (score - 25) / 75
+		}
+		for range 120 {
+			s.tick(time.Second)
+		}
+		s.checkProtected()
+
+		for range 40 {
+			s.put(250)
+			s.tick(time.Second)
+		}
+		got, total := make([]float64, len(sizes)), 0.0
+		for _, disk := range s.m.Servers {
+			var node int
+			_, _ = fmt.Sscanf(disk.Node(), "box%d", &node) // join has made the name
+			got[node] += float64(s.used[disk.ID])
+			total += float64(s.used[disk.ID])
+		}
+		for node := range got {
+			got[node] = math.Round(100 * got[node] / total)
+		}
+		if !slices.EqualFunc(got, want, func(a, b float64) bool { return math.Abs(a-b) <= 5 }) {
+			t.Errorf("nodes with the disks %v and the scores %v get %v %%, want %v", sizes, scores, got, want)
+		}
+	})
 }
 
 // TestDisksOfOneNodeShareBySize has a node that gets a shard of every stripe.

@@ -47,11 +47,7 @@ func (p *planner) weigh(groups []fs.PG) {
 		if !pg.Writable {
 			continue
 		}
-		var members []int
-		for _, id := range pg.Members {
-			members = append(members, index[id])
-		}
-		w.members = append(w.members, members)
+		w.add(pg.Members, index)
 		open = append(open, pg)
 		stored = append(stored, float64(pg.Weight))
 		opened = opened || i >= len(p.pgs) || !p.pgs[i].Writable
@@ -67,6 +63,15 @@ func (p *planner) weigh(groups []fs.PG) {
 	for i, pg := range open {
 		pg.Weight = uint32(weights[i])
 	}
+}
+
+// add adds a group, given the index of each server.
+func (w *weighing) add(ids []fs.ServerID, index map[fs.ServerID]int) {
+	var members []int
+	for _, id := range ids {
+		members = append(members, index[id])
+	}
+	w.members = append(w.members, members)
 }
 
 func (w *weighing) even() []float64 { return slices.Repeat([]float64{evenWeight}, len(w.members)) }
@@ -91,7 +96,7 @@ func (w *weighing) shares(weights []float64) []float64 {
 // and Ratcliff, 1972). None is 0, which would make its group a spare.
 func (w *weighing) fit(due []float64) []float64 {
 	weights := w.even()
-	if slices.Max(due) <= (1+weightTolerance)*slices.Min(due) {
+	if areEven(due) {
 		return weights // evenOut has done enough
 	}
 
@@ -121,12 +126,20 @@ func (w *weighing) fit(due []float64) []float64 {
 	return weights
 }
 
+func areEven(shares []float64) bool {
+	return slices.Max(shares) <= (1+weightTolerance)*slices.Min(shares)
+}
+
 // alike reports whether some weights give each server about the share that the best ones do.
 func (w *weighing) alike(weights, best []float64) bool {
-	has, due := w.shares(weights), w.shares(best)
+	return meets(w.shares(weights), w.shares(best), weightTolerance)
+}
+
+// meets reports whether no server misses its due share by more than a part of that.
+func meets(has, due []float64, part float64) bool {
 	small := slices.Max(due) / 4 // smaller shares need not be met more closely
 	for i := range due {
-		if math.Abs(has[i]-due[i]) > weightTolerance*max(due[i], small) {
+		if math.Abs(has[i]-due[i]) > part*max(due[i], small) {
 			return false
 		}
 	}
