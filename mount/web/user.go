@@ -213,7 +213,7 @@ func (u *user) reason(r triggers.WaitReason) string {
 	// An error of the cluster may name nodes. An older leader does not say which waits are such.
 	switch {
 	case u.Viewer():
-	case r.Cause.OfCluster():
+	case r.Cause.OfCluster() || r.Cause == triggers.WaitImage:
 		r.Detail = ""
 	case !r.Cause.OfFile() && !quotedPath.MatchString(r.Detail):
 		r.Detail, _, _ = strings.Cut(r.Detail, ": ")
