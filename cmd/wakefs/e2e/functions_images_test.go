@@ -109,7 +109,7 @@ func TestContainerCases(t *testing.T) {
 			script: `head -c 100M /dev/zero >/big; rm -r /usr/doc; mkdir /usr/doc; echo ok`, prints: "ok\n"},
 		{name: "volumes", flags: "--volume {dir}:/tmp --volume {dir}:/link --volume {dir}:/usr/doc --volume /conf/x.yml:/etc/x.yml:ro",
 			script: `cat /tmp/a /srv/behind/a /usr/doc/a /etc/x.yml`, prints: "aaasetting\n"},
-		{name: "read-only", flags: "--volume {dir}:/data:ro", script: `rm a || ls`, prints: "a\n"},
+		{name: "read-only", flags: "--volume {dir}:/data:ro,z --volume {dir}:{dir}", script: `rm a || ls`, prints: "a\n"},
 
 		{name: "moved away", flags: "--volume {dir}:/data", script: `mv a /opt/`, log: `to "/opt/a", which is discarded`},
 		{name: "a full overlay", flags: "--budget memory=64MiB", script: `head -c 100M /dev/zero >/big; true`, log: "memory budget of 64MiB exceeded"},
@@ -143,6 +143,12 @@ func TestContainerCases(t *testing.T) {
 	n.inFolder(`mkdir mnt/scripts; printf '#!/bin/bash\ncat /conf/x.yml' >mnt/scripts/run; chmod +x mnt/scripts/run
 		wakefs function new own --image mnt/images/tool.tar -v /scripts:/s:ro -v /conf:/conf --entrypoint /s/run -- {file}
 		wakefs function test own --file x`, "setting")
+
+	// A volume that names --out follows that parameter.
+	n.inFolder(`wakefs function new set --image mnt/images/tool.tar --in /set --out /first -v /first:/data -- {file} result
+		wakefs function install ./set --allow --yes; wakefs function set set Out=/second`)
+	n.write("set/a", "a")
+	n.expect("second/result", "a one\n")
 }
 
 func TestImageRefusals(t *testing.T) {

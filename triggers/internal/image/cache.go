@@ -61,6 +61,9 @@ const (
 // NewCache returns the cache in a directory, which no other process may use. It does not look at
 // that yet. fileOwner is Options.Owner.
 func NewCache(dir string, fileOwner int) *Cache {
+	if whole, err := filepath.Abs(dir); err == nil { // a sandbox has another working directory
+		dir = whole
+	}
 	return &Cache{dir: dir, fileOwner: fileOwner, measure: spaceOf, trees: map[Key]*Tree{}}
 }
 

@@ -99,3 +99,15 @@ func TestUserOfAnImage(t *testing.T) {
 		}
 	}
 }
+
+func TestTreeOfARelativeCacheIsFoundFromElsewhere(t *testing.T) {
+	t.Chdir(t.TempDir())
+	c := NewCache(".wakefs/images", -1)
+	k, err := addTo(t, c, 0, 0)
+	must(t, err)
+
+	t.Chdir("/")
+	tree, _ := c.Use(k)
+	_, err = os.Stat(tree.Root + "/f")
+	must(t, err)
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -76,6 +77,10 @@ func (b *builder) localOf(inside string) string {
 func (b *builder) addVolumes() error {
 	var volumes []wake.Volume
 	for _, word := range b.o.Volumes {
+		if slices.Contains([]string{"{dir}:{dir}", "{out}:{out}"}, word) { // the container has these anyway
+			continue
+		}
+
 		v, err := b.parseVolume(word)
 		if err != nil {
 			return usagef("--volume %s: %v", ShellWord(word), err)
@@ -86,8 +91,12 @@ func (b *builder) addVolumes() error {
 	return nil
 }
 
+// volumeOptions are those of Docker. Its labels for SELinux mean nothing here.
+var volumeOptions = regexp.MustCompile(`:(?:ro|rw|z|Z)(?:,(?:ro|rw|z|Z))?$`)
+
 func (b *builder) parseVolume(word string) (v wake.Volume, err error) {
-	word, v.ReadOnly = strings.CutSuffix(strings.TrimSuffix(word, ":rw"), ":ro")
+	options := volumeOptions.FindString(word)
+	word, v.ReadOnly = strings.TrimSuffix(word, options), strings.Contains(options, "ro")
 	colon := strings.LastIndex(word, ":/")
 	if colon < 1 || strings.Contains(word[colon+1:], ":") || len(placeholdersIn(word[colon:])) > 0 {
 		return v, fmt.Errorf("write FOLDER:PATH or FOLDER:PATH:ro, with a fixed, absolute PATH in the container, as in '{dir}:/data'")
