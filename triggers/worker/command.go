@@ -86,7 +86,11 @@ func (s *server) onTerminal(o protocol.Op, d *protocol.Decoder) error {
 	case s.terminal == nil || len(s.terminal.Volumes) > maxVolumes:
 		d.Fail("no terminal, or too many volumes")
 	case o == protocol.OpVolume:
-		s.terminal.Volumes = append(s.terminal.Volumes, wake.Volume{Path: d.Dir(), Folder: d.Dir(), Direct: d.Bool(), ReadOnly: d.Bool()})
+		s.terminal.Volumes = append(s.terminal.Volumes, wake.Volume{Path: d.Dir(), Folder: d.Dir(), Direct: d.Bool()})
+	case o == protocol.OpReadOnly && len(s.terminal.Volumes) == 0:
+		d.Fail("no volume")
+	case o == protocol.OpReadOnly:
+		s.terminal.Volumes[len(s.terminal.Volumes)-1].ReadOnly = true
 	default:
 		s.terminal.SavesOutput = true
 	}

@@ -77,7 +77,7 @@ func TestTCPScratchAndProgramInWakefs(t *testing.T) {
 	chmod(0o755)
 	n.deploy("f", fmt.Sprintf(grantsScript, address))
 	n.write("in/80M", "")
-	advice := "scratch space or connect to " + address + ": run `wakefs function allow f`"
+	advice := "scratch space or connect to " + address + ": run `wakefs function allow f --scratch DIR`"
 	says(advice, "function", "list")
 	says(advice, "function", "why", n.path("in/80M"))
 

@@ -77,7 +77,7 @@ func (b *builder) localOf(inside string) string {
 func (b *builder) addVolumes() error {
 	var volumes []wake.Volume
 	for _, word := range b.o.Volumes {
-		if slices.Contains([]string{"{dir}:{dir}", "{out}:{out}"}, word) { // the container has these anyway
+		if word == "{dir}:{dir}" || word == "{out}:{out}" { // the container has these anyway
 			continue
 		}
 

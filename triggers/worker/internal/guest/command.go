@@ -100,8 +100,10 @@ func (h *client) sendTerminal(t *wake.Terminal) error {
 			c.PutString(v.Path)
 			c.PutString(v.Folder)
 			c.PutBool(v.Direct)
-			c.PutBool(v.ReadOnly)
 		}, nil)
+		if err == nil && v.ReadOnly {
+			err = h.call(protocol.OpReadOnly, func(*protocol.Conn) {}, nil)
+		}
 		if err != nil {
 			return err
 		}

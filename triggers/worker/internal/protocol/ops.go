@@ -64,10 +64,11 @@ const (
 	OpMoveGuarded    // old path, new path
 	OpReject         // event, reason → error
 	OpSetProblem     // name, text → error
-	OpVolume         // path, folder, direct, read-only; adds a wake.Volume to the last OpTerminal
+	OpVolume         // path, folder, direct; adds a wake.Volume to the last OpTerminal
 	OpSavesOutput    // nothing; sets that field of the last OpTerminal
 	OpPostpone       // event, delay in ns, reason → error
 	OpResumed        // → whether the events have had an earlier step
+	OpReadOnly       // nothing; sets that field of the last OpVolume
 
 	OpLimit // one more than the last operation
 )
