@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/fs/testkit/imagetest"
 )
@@ -47,14 +49,50 @@ func (n *testNode) soonLists(text string) {
 	})
 }
 
-const newMark = `wakefs function new mark --image mnt/images/tool.tar --in /in --out /out --failed /failed \
-	--volume {dir}:/data -- {name} {out}/{stem}.out`
+// soonLogs waits until the log of a function has a text.
+func (n *testNode) soonLogs(function, text string) {
+	n.t.Helper()
+	n.eventually("the log says "+text, func() error {
+		if log := n.ok("function", "logs", function); !strings.Contains(log, text) {
+			return fmt.Errorf("%s", log)
+		}
+		return nil
+	})
+}
+
+// needsScratch reports whether each container needs scratch space, as before Linux 6.6.
+func needsScratch(t *testing.T) bool {
+	t.Helper()
+	inMemory, err := unix.MemfdCreate("probe", unix.MFD_CLOEXEC)
+	succeed(t, err)
+	defer unix.Close(inMemory)
+	if unix.Fsetxattr(inMemory, "user.probe", nil, 0) == nil {
+		return false
+	}
+
+	if unix.Setxattr(t.TempDir(), "user.probe", nil, 0) != nil {
+		t.Skip("needs Linux 6.6, or a TMPDIR with extended attributes")
+	}
+	return true
+}
+
+// withTool adds the flags with which `function new` uses tool.tar on this kernel.
+func withTool(t *testing.T, flags string) string {
+	if needsScratch(t) && !strings.Contains(flags, "scratch=") {
+		flags = "--budget scratch=1GiB " + flags
+	}
+	return "--image mnt/images/tool.tar " + flags
+}
+
+func newMark(t *testing.T) string {
+	return "wakefs function new mark " + withTool(t, "--in /in --out /out --failed /failed --volume {dir}:/data -- {name} {out}/{stem}.out")
+}
 
 func TestImageJourney(t *testing.T) {
-	n := startNode(t)
+	n := startNode(t, "--scratch", t.TempDir())
 	first := toolImage(t, "one")
 	n.write("images/tool.tar", first)
-	n.inFolder(newMark+"; echo sample >a.txt; wakefs function test mark --file a.txt", "it runs: mark {name}", "sample one")
+	n.inFolder(newMark(t)+"; echo sample >a.txt; wakefs function test mark --file a.txt", "it runs: mark {name}", "sample one")
 	n.inFolder("wakefs function install ./mark --allow --yes", "has the image")
 
 	n.write("in/may: 1/a.txt", "a")
@@ -102,8 +140,8 @@ func TestContainerCases(t *testing.T) {
 	for i, c := range []struct{ name, flags, script, prints, log string }{
 		{name: "user", script: `echo $UID $GROUPS $HOME $PWD; while read k v; do [ $k != CapEff: ] || echo $v; done </proc/self/status`,
 			prints: "1234 77 /home/app /data\n0000000000000000\n"},
-		{name: "nothing of the machine", flags: "--env A=b --workdir /new", script: `echo $A $PWD $TZ $LANG; ls /usr /sys`,
-			prints: "b /new\n/sys:\ndevices\n\n/usr:\ndoc\n"},
+		{name: "nothing of the machine", flags: "--env A=b --workdir /new", script: `echo $A $PWD $TZ $LANG; ls /sys; ls -d /usr/[!l]*`, // not the libraries
+			prints: "b /new\ndevices\n/usr/doc\n"},
 		{name: "the root is writable", script: `rm -r /usr/doc; mkdir /usr/doc; ls /usr/doc; chown 5:5 /usr/doc; echo ok`, prints: "ok\n"},
 		{name: "on scratch space", flags: "--budget scratch=1GiB,memory=64MiB",
 			script: `head -c 100M /dev/zero >/big; rm -r /usr/doc; mkdir /usr/doc; echo ok`, prints: "ok\n"},
@@ -112,7 +150,6 @@ func TestContainerCases(t *testing.T) {
 		{name: "read-only", flags: "--volume {dir}:/data:ro,z --volume {dir}:{dir}", script: `rm a || ls`, prints: "a\n"},
 
 		{name: "moved away", flags: "--volume {dir}:/data", script: `mv a /opt/`, log: `to "/opt/a", which is discarded`},
-		{name: "a full overlay", flags: "--budget memory=64MiB", script: `head -c 100M /dev/zero >/big; true`, log: "memory budget of 64MiB exceeded"},
 		{name: "a file without a name on scratch space", flags: "--budget scratch=8MiB",
 			script: `exec 3>/big; rm /big; head -c 20M /dev/zero >&3; read -t 600 <> <(:)`, log: "scratch budget of 8MiB exceeded"},
 		{name: "a link out of the image", flags: "--volume {dir}:/machine/x", script: `true`, log: "cannot mount"},
@@ -120,8 +157,8 @@ func TestContainerCases(t *testing.T) {
 	} {
 		f := fmt.Sprint("c", i)
 		saveFiles(t, n.dir, map[string]string{"script": c.script})
-		n.inFolder(fmt.Sprintf(`wakefs function new %s --image mnt/images/tool.tar --in /%[1]s/in --out /%[1]s/out \
-			--stdout {name} %s --entrypoint bash -- -ec "$(cat script)"; wakefs function install ./%[1]s --allow --yes`, f, c.flags))
+		n.inFolder(fmt.Sprintf(`wakefs function new %s --in /%[1]s/in --out /%[1]s/out --stdout {name} %s \
+			--entrypoint bash -- -ec "$(cat script)"; wakefs function install ./%[1]s --allow --yes`, f, withTool(t, c.flags)))
 		n.write(f+"/in/a", "a")
 
 		t.Log(c.name)
@@ -129,26 +166,42 @@ func TestContainerCases(t *testing.T) {
 			n.expect(f+"/out/a", c.prints)
 			continue
 		}
-		n.eventually(c.name, func() error {
-			if log := n.ok("function", "logs", f); !strings.Contains(log, c.log) {
-				return fmt.Errorf("%s", log)
-			}
-			return nil
-		})
+		n.soonLogs(f, c.log)
 		n.prints("find "+f+" -name a", f+"/in/a\n")
 	}
 
-	n.inFolder(`wakefs function new lost --image mnt/images/tool.tar --in /lost -- {file} /tmp/result.txt
+	tool := withTool(t, "")
+	n.inFolder(`wakefs function new lost `+tool+` --in /lost -- {file} /tmp/result.txt
 		echo x >x; wakefs function test lost --file x`, `left "/tmp/result.txt"`, "--volume")
 	n.inFolder(`mkdir mnt/scripts; printf '#!/bin/bash\ncat /conf/x.yml' >mnt/scripts/run; chmod +x mnt/scripts/run
-		wakefs function new own --image mnt/images/tool.tar -v /scripts:/s:ro -v /conf:/conf --entrypoint /s/run -- {file}
+		wakefs function new own `+tool+` -v /scripts:/s:ro -v /conf:/conf --entrypoint /s/run -- {file}
 		wakefs function test own --file x`, "setting")
 
 	// A volume that names --out follows that parameter.
-	n.inFolder(`wakefs function new set --image mnt/images/tool.tar --in /set --out /first -v /first:/data -- {file} result
+	n.inFolder(`wakefs function new set ` + tool + ` --in /set --out /first -v /first:/data -- {file} result
 		wakefs function install ./set --allow --yes; wakefs function set set Out=/second`)
 	n.write("set/a", "a")
 	n.expect("second/result", "a one\n")
+}
+
+// Without scratch space, a container writes into its memory, or the node says why it takes no calls.
+func TestContainerWithoutScratch(t *testing.T) {
+	n := startNode(t)
+	n.write("images/tool.tar", toolImage(t, "one"))
+	n.inFolder(`wakefs function new fill --image mnt/images/tool.tar --in /in --budget memory=64MiB \
+		--entrypoint bash -- -c 'head -c 100M /dev/zero >/big; true'`)
+	installed := n.typed("wakefs function install ./fill --allow --yes 2>&1")
+	n.write("in/a", "a")
+
+	if needsScratch(t) {
+		const advice = "--budget scratch=SIZE"
+		if !strings.Contains(installed, advice) {
+			t.Errorf("function install does not advise %s:\n%s", advice, installed)
+		}
+		n.soonLists(advice)
+		return
+	}
+	n.soonLogs("fill", "memory budget of 64MiB exceeded")
 }
 
 func TestImageRefusals(t *testing.T) {
@@ -188,9 +241,9 @@ func TestImageRefusals(t *testing.T) {
 // A digest gives nothing to a user who cannot read the archive, although the node has its tree.
 func TestImageOfAnotherUser(t *testing.T) {
 	testkit.NeedRoot(t) // to install a function for another user
-	n := startNode(t)
+	n := startNode(t, "--scratch", t.TempDir())
 	n.write("images/tool.tar", toolImage(t, "one"))
-	n.inFolder(`chmod 600 mnt/images/tool.tar; mkdir -m 777 mnt/in2 mnt/out2; ` + newMark + `; wakefs function install ./mark --allow --yes
+	n.inFolder(`chmod 600 mnt/images/tool.tar; mkdir -m 777 mnt/in2 mnt/out2; ` + newMark(t) + `; wakefs function install ./mark --allow --yes
 		wakefs function install ./mark --name other --owner 1501 --set In=/in2 --set Out=/out2 --yes`)
 	n.write("in2/a.txt", "a")
 	n.soonLists(`user 1501, who owns the function, may not read "/images/tool.tar"`)
@@ -205,7 +258,7 @@ func TestImageOnThreeNodes(t *testing.T) {
 	server, err := net.Listen("tcp", "127.0.0.1:0")
 	succeed(t, err)
 	defer server.Close()
-	at, flags := testkit.Addr(t), []string{"--allow-run-files", "--allow-tcp", server.Addr().String(), "--workers", "1"}
+	at, flags := testkit.Addr(t), []string{"--allow-run-files", "--allow-tcp", server.Addr().String(), "--workers", "1", "--scratch", t.TempDir()}
 	nodes := threeNodes(t, at, flags...)
 	a := nodes[0]
 
@@ -214,9 +267,9 @@ func TestImageOnThreeNodes(t *testing.T) {
 		many[fmt.Sprint("/many/", i)] = imagetest.File{Text: "x"}
 	}
 	a.write("images/tool.tar", toolImage(t, "one", many))
-	a.inFolder(fmt.Sprintf(`wakefs function new mark --image mnt/images/tool.tar --in /in --out /out --server %s --concurrency 3 \
+	a.inFolder(fmt.Sprintf(`wakefs function new mark %s --in /in --out /out --server %s --concurrency 3 \
 		--entrypoint bash -- -c 'mark $1 $2; read </dev/tcp/%s; true' bash {file} {out}/{name}; cp -r mark mnt/triggers/`,
-		server.Addr(), strings.Replace(server.Addr().String(), ":", "/", 1)))
+		withTool(t, ""), server.Addr(), strings.Replace(server.Addr().String(), ":", "/", 1)))
 
 	nodes[1].killWhenItUnpacks()
 	nodes[1].start()
