@@ -83,14 +83,17 @@ fuzz: ## each fuzz target for 20 s
 	    echo "$$p $$f"; $(GO) test -run '^$$' -fuzz "^$$f$$" -fuzztime 20s $$p; done; done
 
 KERNEL_TESTS := ^Test(Keeper(Journey|OfRemoteMount|FileArrivesOnce|LostLock|Timeout)|LockRenews|OldKernel)
+IMAGE_TESTS := ^Test(Image(Journey|OfAnotherUser)|Container(Cases|WithoutScratch))$$
 
 .PHONY: kernels
-kernels: ## the programs' sandbox, the keeper, the page cache and the POSIX suite on two kernels of Debian 12, in qemu (45 minutes)
-	@./.ci/deps $(if $(findstring arm64,$(KERNELS_FLAGS)),qemu-system-arm,qemu-system-x86) python3
+kernels: ## the programs' sandbox, images, the keeper, the page cache and the POSIX suite on two kernels of Debian 12, in qemu (45 minutes)
+	@./.ci/deps $(if $(findstring arm64,$(KERNELS_FLAGS)),qemu-system-arm,qemu-system-x86) python3 e2fsprogs
+	@mkdir -p bin/kernels/empty
 	$(GO) build -o bin/wakefs-kernels ./mount/kernels
 	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package ./triggers/internal/command $(KERNELS_FLAGS))
 	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package ./mount/device $(KERNELS_FLAGS))
 	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package $(E2E) --run '$(KERNEL_TESTS)' $(KERNELS_FLAGS))
+	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package $(E2E) --run '$(IMAGE_TESTS)' --programs --disk bin/kernels/empty $(KERNELS_FLAGS))
 	./bin/wakefs-kernels $(KERNELS_FLAGS)
 
 .PHONY: systemd

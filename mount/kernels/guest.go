@@ -18,7 +18,7 @@ import (
 type job struct {
 	Package, Run string
 	Kills        string // the value of WAKEFS_KILLS
-	Disk         string // if set, the machine has a copy of this folder as WAKEFS_GUEST_DISK
+	Disk         string // if set, the machine has a copy of this folder as WAKEFS_GUEST_DISK and TMPDIR
 }
 
 // Where the archive has it, and the source.
@@ -105,8 +105,11 @@ func runTests() error {
 		if err := moveToDisk("/data"); err != nil {
 			return err
 		}
+		if err := unix.Chmod("/data", 0o1777); err != nil {
+			return err
+		}
 		tests.Dir = "/"
-		tests.Env = append(tests.Env, "WAKEFS_GUEST_DISK=/data")
+		tests.Env = append(tests.Env, "WAKEFS_GUEST_DISK=/data", "TMPDIR=/data")
 	}
 	tests.Stdout, tests.Stderr = os.Stdout, os.Stderr
 	run := func() error {
@@ -178,7 +181,7 @@ func withNode(do func() error) error {
 	return nil
 }
 
-// loadModules loads FUSE where it is not built into the kernel.
+// loadModules loads the file systems that are not built into the kernel.
 func loadModules() error {
 	files, err := filepath.Glob("/*.ko*")
 	if err != nil {

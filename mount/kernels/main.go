@@ -60,6 +60,7 @@ type options struct {
 	memory      int // MiB
 	cpus        int
 	all         bool // print every line
+	programs    bool
 	noKVM       bool
 }
 
@@ -76,6 +77,7 @@ func main() {
 	flag.IntVar(&o.memory, "memory", 4096, "memory of the booted machine, MiB")
 	flag.IntVar(&o.cpus, "cpus", 2, "processors of the booted machine")
 	flag.StringVar(&o.Disk, "disk", "", "give the booted machine a disk with a copy of this `folder`; needs mkfs.ext4")
+	flag.BoolVar(&o.programs, "programs", false, "give the booted machine Debian's shells and tools, as the tests of the sandbox always get")
 	flag.BoolVar(&o.all, "v", false, "print also what passes")
 	flag.BoolVar(&o.noKVM, "no-kvm", false, "compute every instruction, though there is /dev/kvm: not each one works")
 	flag.Parse()
@@ -152,7 +154,7 @@ func (o *options) test(arch architecture, d *debian, name string) error {
 // pack makes the root directory of the booted machine.
 func (o *options) pack(d *debian, kernel, tools, initrd string) error {
 	a := newArchive()
-	if filepath.Clean(o.Package) == sandboxTests {
+	if o.programs || filepath.Clean(o.Package) == sandboxTests {
 		programs, err := d.fetchPrograms()
 		if err != nil {
 			return err
@@ -179,14 +181,18 @@ func (o *options) pack(d *debian, kernel, tools, initrd string) error {
 		return err
 	}
 	a.text(jobFile, string(text))
-	// none if it is built in
-	modules, err := filepath.Glob(filepath.Join(kernel, "lib/modules/*/kernel/fs/fuse/fuse.ko*"))
-	if err != nil {
-		return err
+
+	// A machine loads these on demand. A kernel has no file for a module that is built in.
+	for _, module := range []string{"fuse/fuse", "overlayfs/overlay"} {
+		files, err := filepath.Glob(filepath.Join(kernel, "lib/modules/*/kernel/fs", module+".ko*"))
+		if err != nil {
+			return err
+		}
+		for _, file := range files {
+			a.file(filepath.Base(file), file)
+		}
 	}
-	for _, m := range modules {
-		a.file(filepath.Base(m), m)
-	}
+
 	// Tests read what is beside them, and the docs.
 	source, err := exec.Command("git", "ls-files", "-z").Output()
 	if err != nil {
