@@ -115,7 +115,8 @@ type dirent struct {
 	name string
 }
 
-// readSome does one getdents64 call with a buffer of size bytes.
+// readSome does one getdents64 call with a buffer of size bytes. A signal, such as the runtime's,
+// can end that call after any entry.
 func (c *env) readSome(f *fd, size int) []dirent {
 	c.Helper()
 	buf := make([]byte, size)
@@ -132,21 +133,19 @@ func (c *env) readSome(f *fd, size int) []dirent {
 	return list
 }
 
+// readWithDots reads the rest of an open directory.
+func (c *env) readWithDots(f *fd, size int) (all []dirent) {
+	c.Helper()
+	for some := c.readSome(f, size); len(some) > 0; some = c.readSome(f, size) {
+		all = append(all, some...)
+	}
+	return all
+}
+
 // readAll reads the rest of an open directory without . and ..
 func (c *env) readAll(f *fd, size int) []dirent {
 	c.Helper()
-	var all []dirent
-	for {
-		some := c.readSome(f, size)
-		if len(some) == 0 {
-			return all
-		}
-		for _, e := range some {
-			if e.name != "." && e.name != ".." {
-				all = append(all, e)
-			}
-		}
-	}
+	return slices.DeleteFunc(c.readWithDots(f, size), func(e dirent) bool { return e.name == "." || e.name == ".." })
 }
 
 // names returns the sorted names in a directory and demands that none is given twice.
@@ -219,7 +218,7 @@ var readdirCases = []testCase{
 	{"lists . and .. with their inode numbers", func(c *env) {
 		d := c.mkdir("d")
 		found := 0
-		for _, e := range c.readSome(c.open(d, unix.O_RDONLY), 4096) {
+		for _, e := range c.readWithDots(c.open(d, unix.O_RDONLY), 4096) {
 			switch e.name {
 			case ".":
 				want(c, "inode of .", e.ino, c.stat(d).Ino)
@@ -238,7 +237,7 @@ var readdirCases = []testCase{
 		d := c.mkdir("a/d")
 		c.stat(d + "/..")
 		c.ok(unix.Rename(d, c.p("b/d")))
-		for _, e := range c.readSome(c.open(c.p("b/d"), unix.O_RDONLY), 4096) {
+		for _, e := range c.readWithDots(c.open(c.p("b/d"), unix.O_RDONLY), 4096) {
 			if e.name == ".." {
 				want(c, "inode of ..", e.ino, c.stat(c.p("b")).Ino)
 			}
@@ -268,10 +267,7 @@ var readdirCases = []testCase{
 	}},
 	{"seeking to an entry's offset continues after it", func(c *env) {
 		f := c.open(c.populate("d", 300), unix.O_RDONLY)
-		var all []dirent
-		for some := c.readSome(f, 2048); len(some) > 0; some = c.readSome(f, 2048) {
-			all = append(all, some...)
-		}
+		all := c.readWithDots(f, 2048)
 		want(c, "number of entries", len(all), 302)
 		for _, i := range []int{0, 1, 2, 50, 299, 300, 10} {
 			f.seek(all[i].next, unix.SEEK_SET)
@@ -297,12 +293,9 @@ var readdirCases = []testCase{
 	{"two readers of a directory do not disturb each other", func(c *env) {
 		d := c.populate("d", 1000)
 		a, b := c.open(d, unix.O_RDONLY), c.open(d, unix.O_RDONLY)
-		c.readSome(a, 1024)
+		begun := len(c.readSome(a, 1024))
 		want(c, "entries of the second", len(c.readAll(b, 4096)), 1000)
-		got := len(c.readAll(a, 1024))
-		if got >= 1000 || got < 900 {
-			c.Fatalf("the first reader went on to see %d entries", got)
-		}
+		want(c, "entries of the first, with . and ..", begun+len(c.readWithDots(a, 1024)), 1002)
 	}},
 	{"an entry that stays is listed exactly once while others come and go", func(c *env) {
 		d := c.populate("d", 1000)
