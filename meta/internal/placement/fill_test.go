@@ -16,9 +16,9 @@ import (
 const sizeUnit = 1 << 30
 
 // fill simulates clients and a leader that write to empty disks of the given sizes, by node, until
-// writes keep failing. It returns the bytes that were promised at first, and those written. The
-// nodes' CPUs are unequally busy, so their scores differ.
-func fill(t *testing.T, rng *rand.Rand, setting fs.Protection, sizes [][]uint64) (promised, written uint64) {
+// writes keep failing. It returns the bytes that were promised at first, those written, and those
+// of them in the widest scheme. The nodes' CPUs are unequally busy, so their scores differ.
+func fill(t *testing.T, rng *rand.Rand, setting fs.Protection, sizes [][]uint64) (promised, written, widest uint64) {
 	t.Helper()
 	w := newModel(t, rng, false)
 	w.m.Protection, w.zones = setting, 3
@@ -33,6 +33,8 @@ func fill(t *testing.T, rng *rand.Rand, setting fs.Protection, sizes [][]uint64)
 	}
 	w.placer.observe(disks, false)
 	_, promised = w.placer.Space(&w.m, unadjusted)
+
+	width, byWidth := uint8(0), map[uint8]uint64{}
 	for refused := 0; refused < 3; refused++ {
 		time.Sleep(time.Second)
 		w.placer.observe(disks, false)
@@ -54,24 +56,27 @@ func fill(t *testing.T, rng *rand.Rand, setting fs.Protection, sizes [][]uint64)
 				disks[id-1].Free -= shard
 			}
 			written += fs.MaxStripe
+			byWidth[pg.Scheme.K] += fs.MaxStripe
+			width = max(width, pg.Scheme.K)
 			refused = 0
 		}
 		w.checkProtected()
 	}
-	return promised, written
+	return promised, written, byWidth[width]
 }
 
 // checkPromise checks that the free space can be written. Writers take a hundredth of it between
-// two plans, and a few such steps may be wasted, which StatFS withholds. The estimate may be low
-// where it assumes the worst about what a wider scheme leaves over.
-func checkPromise(t *testing.T, rng *rand.Rand, setting fs.Protection, sizes [][]uint64) (promised uint64) {
+// two plans, and a few such steps may be wasted, which StatFS withholds. The estimate assumes the
+// worst about what the widest scheme leaves over, so only narrower ones may get beyond it.
+func checkPromise(t *testing.T, rng *rand.Rand, setting fs.Protection, sizes [][]uint64) (promised uint64, share float64) {
 	t.Helper()
-	promised, written := fill(t, rng, setting, sizes)
-	if share := float64(written) / float64(promised); share < 0.97 || share > 1.25 {
-		t.Errorf("%v on disks of %v: %.2f were called free, and %.2f written",
-			setting, sizes, float64(promised)/sizeUnit, float64(written)/sizeUnit)
+	promised, written, widest := fill(t, rng, setting, sizes)
+	share = float64(written) / float64(promised)
+	if share < 0.97 || widest > promised {
+		t.Errorf("%v on disks of %v: %.2f were called free, and %.2f written, %.2f of them in the widest scheme",
+			setting, sizes, float64(promised)/sizeUnit, float64(written)/sizeUnit, float64(widest)/sizeUnit)
 	}
-	return promised
+	return promised, share
 }
 
 // TestUnequalDisks has layouts whose capacity is worked out by hand.
@@ -99,20 +104,24 @@ func unequalDisks(t *testing.T) {
 		{disks, [][]uint64{{1, 1, 1, 1, 1, 1}, {1}, {1}}, "5.33"},
 		{twoNodes, [][]uint64{{1}, {1}, {1}, {1}, {1}, {1}}, "4.00"},
 		{twoNodes, [][]uint64{{1, 1}, {1, 1}, {1, 1}}, "2.00"},
+		// 2+2 stores 6. At worst it leaves room on only two disks, and otherwise 1+2 stores 2 more.
+		{twoNodes, [][]uint64{{2, 2, 1, 7}, {6, 2, 1}}, "6.00"},
 	} {
-		promised := checkPromise(t, rng, c.setting, c.sizes)
+		promised, _ := checkPromise(t, rng, c.setting, c.sizes)
 		if got := fmt.Sprintf("%.2f", float64(promised)/sizeUnit); got != c.want {
 			t.Errorf("%v on disks of %v: %s are called free, want %s", c.setting, c.sizes, got, c.want)
 		}
 	}
 }
 
-// TestFreeSpaceCanBeWritten fills random layouts.
+// TestFreeSpaceCanBeWritten fills random layouts. For most of them the estimate is exact.
 func TestFreeSpaceCanBeWritten(t *testing.T) {
 	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		rng := testkit.Rand(t)
-		for range 40 {
+		const layouts = 40
+		mean := 0.0
+		for range layouts {
 			sizes := make([][]uint64, 1+rng.IntN(6))
 			for node := range sizes {
 				for range 1 + rng.IntN(6) {
@@ -120,7 +129,12 @@ func TestFreeSpaceCanBeWritten(t *testing.T) {
 				}
 			}
 			against := []fs.FailureDomain{fs.DiskDomain, fs.NodeDomain, fs.NodeDomain, fs.ZoneDomain}[rng.IntN(4)]
-			checkPromise(t, rng, fs.Protection{Against: against, Failures: 1 + rng.IntN(2)}, sizes)
+			_, share := checkPromise(t, rng, fs.Protection{Against: against, Failures: 1 + rng.IntN(2)}, sizes)
+			mean += share / layouts
+		}
+
+		if mean > 1.05 {
+			t.Errorf("on average, %.2f times the free space was written", mean)
 		}
 	})
 }
