@@ -18,7 +18,7 @@ import (
 type job struct {
 	Package, Run string
 	Kills        string // the value of WAKEFS_KILLS
-	Disk         string // if set, the machine has a copy of this folder as WAKEFS_GUEST_DISK and TMPDIR
+	Disk         string // if set, the guest has a copy of this folder as WAKEFS_GUEST_DISK and TMPDIR
 }
 
 // Where the archive has it, and the source.

@@ -140,7 +140,8 @@ func TestContainerCases(t *testing.T) {
 	for i, c := range []struct{ name, flags, script, prints, log string }{
 		{name: "user", script: `echo $UID $GROUPS $HOME $PWD; while read k v; do [ $k != CapEff: ] || echo $v; done </proc/self/status`,
 			prints: "1234 77 /home/app /data\n0000000000000000\n"},
-		{name: "nothing of the machine", flags: "--env A=b --workdir /new", script: `echo $A $PWD $TZ $LANG; ls /sys; ls -d /usr/[!l]*`, // not the libraries
+		// The pattern leaves out the libraries that the image has in /usr/lib.
+		{name: "nothing of the machine", flags: "--env A=b --workdir /new", script: `echo $A $PWD $TZ $LANG; ls /sys; ls -d /usr/[!l]*`,
 			prints: "b /new\ndevices\n/usr/doc\n"},
 		{name: "the root is writable", script: `rm -r /usr/doc; mkdir /usr/doc; ls /usr/doc; chown 5:5 /usr/doc; echo ok`, prints: "ok\n"},
 		{name: "on scratch space", flags: "--budget scratch=1GiB,memory=64MiB",
@@ -184,7 +185,7 @@ func TestContainerCases(t *testing.T) {
 	n.expect("second/result", "a one\n")
 }
 
-// Without scratch space, a container writes into its memory, or the node says why it takes no calls.
+// Without scratch space, a container writes to memory, or the node says why it takes no calls.
 func TestContainerWithoutScratch(t *testing.T) {
 	n := startNode(t)
 	n.write("images/tool.tar", toolImage(t, "one"))
