@@ -173,14 +173,14 @@ func (m *Mount) releaseLock(l fs.Lock) {
 	}
 }
 
-// setLock takes or releases a lock. With other mounts, locks also keep the content coherent, as on
-// a local file system or NFS: the holder of a lock reads what was written under the previous one.
+// setLock takes or releases a lock. Locks also keep the content coherent, as on a local file system
+// or NFS: the holder of a lock reads what was written under the previous one.
+//
+// A sole mount revalidates too, because the previous holder's mount may just have left. Its writes
+// may stay buffered, because the node commits them when another mount appears.
 func (m *Mount) setLock(ctx context.Context, l fs.Lock) error {
-	if !m.shared() {
-		return m.c.Meta().Lock(ctx, l)
-	}
 	var unpublished error
-	if l.Type != fs.LockWrite { // a read lock may be a downgrade from a write lock
+	if l.Type != fs.LockWrite && m.shared() { // a read lock may be a downgrade from a write lock
 		unpublished = m.c.Publish(ctx, l.Ino)
 	}
 	if unpublished != nil && ctx.Err() != nil { // the commit goes on, and needs the lock

@@ -102,6 +102,7 @@ type Client struct {
 	cache       *metacache.Cache // the same as meta, or nil if caching is off
 	stripes     *stripe.Store
 	uploads     chan struct{} // a semaphore for background uploads
+	writeBacks  chan struct{} // holds a token after WriteBackNow
 	listings    listings
 	quotas      quotaEstimates
 	budget      *stripe.Budget // limits the write buffers
@@ -138,6 +139,7 @@ func New(o Options) *Client {
 		o.InlineMax = 16 << 10
 	}
 	c := &Client{o: o, meta: o.Meta, uploads: make(chan struct{}, maxUploads)}
+	c.writeBacks = make(chan struct{}, 1)
 	c.listings.init()
 	c.readCache.Limit = o.ReadCache
 	if o.Stripes != nil {
@@ -184,6 +186,7 @@ func (c *Client) Run(ctx context.Context) {
 	defer c.readCache.StopReadAhead()
 	var wg sync.WaitGroup
 	wg.Go(func() { c.followChanges(ctx) })
+	wg.Go(func() { c.writeBackOnRequest(ctx) })
 	if c.cache != nil {
 		wg.Go(func() { c.cache.Run(ctx, c.o.Shared) })
 	}
@@ -193,7 +196,7 @@ func (c *Client) Run(ctx context.Context) {
 	wg.Go(func() { // separate, so that a slow disk cannot delay the keep-alives
 		for fs.Sleep(ctx, fs.UntilTick(keepAliveEvery)) == nil {
 			c.keepOpenOrphans(ctx)
-			c.writeBack(ctx)
+			c.writeBack(ctx, c.o.Clock()-int64(writeBackAfter))
 			c.repeatReleases(ctx)
 		}
 	})
@@ -205,22 +208,6 @@ func (c *Client) Run(ctx context.Context) {
 		c.readCache.DropIdle()
 	}
 	wg.Wait()
-}
-
-// writeBack flushes files whose oldest unflushed write is older than writeBackAfter.
-func (c *Client) writeBack(ctx context.Context) {
-	old := c.o.Clock() - int64(writeBackAfter)
-	for _, f := range c.getFiles(func(f *file) bool { return f.dirtySince(old) }) {
-		err := f.commit(ctx, flushOptions{wait: fs.Committed})
-		switch {
-		case fs.KindOf(err) == fs.KindQuota && c.budget.Exhausted(): // functions and uploads share it
-			f.failForQuota(ctx, err)
-		case err != nil && ctx.Err() == nil && fs.KindOf(err) != fs.KindLockLost:
-			c.o.Log.Warn("write-back failed; the data stays in memory until the next fsync or close",
-				"ino", f.ino, "err", err)
-		}
-		c.putAndDiscard(ctx, f)
-	}
 }
 
 // get returns an inode's file, creating it if needed, and takes a reference to it.

@@ -110,6 +110,7 @@ func (n *Node) heartbeat(ctx context.Context) error {
 	if was := n.shared.Swap(shared); shared && !was {
 		if m := n.frontend.mount.Load(); m != nil {
 			m.Changed(fs.Change{}) // invalidate what the kernel cached with a long TTL
+			n.files.WriteBackNow() // a sole mount's unlocks have left their writes buffered
 		}
 	}
 	return client.KeepSessionAlive(ctx, n.session)

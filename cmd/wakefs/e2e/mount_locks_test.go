@@ -207,3 +207,57 @@ func TestLockRenewsMapping(t *testing.T) {
 	n.write("mapped", "new")
 	expect("new")
 }
+
+// TestLockRenewsOnSoleMount checks that a lock refreshes a mapping without other mounts too. The
+// descriptor is writable, so only the lock can show the function's change.
+func TestLockRenewsOnSoleMount(t *testing.T) {
+	n := startNode(t)
+	n.deploy("edit", `//wake:on arrive /in/*
+package main
+
+import "github.com/wakefs/wakefs/triggers/wake"
+
+func Handle(c *wake.Context, e wake.Event) error {
+	return c.WriteFile("/mapped", []byte(e.Name))
+}
+`)
+
+	f := openOnBoth(t, "mapped", len("one"), n)[0]
+	page, err := unix.Mmap(int(f.Fd()), 0, len("one"), unix.PROT_READ, unix.MAP_SHARED)
+	succeed(t, err)
+	defer unix.Munmap(page)
+
+	for _, want := range []string{"one", "two"} {
+		n.write("in/"+want, "")
+		n.ok("function", "wait", "edit")
+
+		succeed(t, unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB))
+		if got := string(page); got != want {
+			t.Errorf("under a lock the mapping has %q, not %q", got, want)
+		}
+		succeed(t, unix.Flock(int(f.Fd()), unix.LOCK_UN))
+	}
+}
+
+// TestLockRenewsOnLaterMount checks that a lock's holder reads what was written under the previous
+// lock, even if the holder's mount did not exist then.
+func TestLockRenewsOnLaterMount(t *testing.T) {
+	n := startNode(t)
+	m := newNode(t)
+	m.at = n.data
+	m.launch() // first, because a new process closes its copy of a descriptor, which commits
+
+	first := openOnBoth(t, "count", 8, n)[0]
+	succeed(t, unix.Flock(int(first.Fd()), unix.LOCK_EX))
+	_, err := countUp(first, 0)
+	succeed(t, errors.Join(err, unix.Flock(int(first.Fd()), unix.LOCK_UN)))
+
+	m.awaitReady()
+	second, err := os.OpenFile(m.path("count"), os.O_RDWR, 0)
+	succeed(t, err)
+	defer second.Close()
+	succeed(t, unix.Flock(int(second.Fd()), unix.LOCK_EX))
+	if count, err := countUp(second, 0); count != 2 || err != nil {
+		t.Errorf("the second holder has counted to %d: %v", count, err)
+	}
+}
