@@ -177,7 +177,7 @@ func (m *Mount) releaseLock(l fs.Lock) {
 // or NFS: the holder of a lock reads what was written under the previous one.
 //
 // A sole mount revalidates too, because the previous holder's mount may just have left. Its writes
-// may stay buffered, because the node commits them when another mount appears.
+// may stay buffered, because the node commits them before it admits another mount.
 func (m *Mount) setLock(ctx context.Context, l fs.Lock) error {
 	var unpublished error
 	if l.Type != fs.LockWrite && m.shared() { // a read lock may be a downgrade from a write lock

@@ -102,7 +102,7 @@ type Client struct {
 	cache       *metacache.Cache // the same as meta, or nil if caching is off
 	stripes     *stripe.Store
 	uploads     chan struct{} // a semaphore for background uploads
-	writeBacks  chan struct{} // holds a token after WriteBackNow
+	writeBacks  writeBacks
 	listings    listings
 	quotas      quotaEstimates
 	budget      *stripe.Budget // limits the write buffers
@@ -139,7 +139,7 @@ func New(o Options) *Client {
 		o.InlineMax = 16 << 10
 	}
 	c := &Client{o: o, meta: o.Meta, uploads: make(chan struct{}, maxUploads)}
-	c.writeBacks = make(chan struct{}, 1)
+	c.writeBacks.init()
 	c.listings.init()
 	c.readCache.Limit = o.ReadCache
 	if o.Stripes != nil {
@@ -196,7 +196,7 @@ func (c *Client) Run(ctx context.Context) {
 	wg.Go(func() { // separate, so that a slow disk cannot delay the keep-alives
 		for fs.Sleep(ctx, fs.UntilTick(keepAliveEvery)) == nil {
 			c.keepOpenOrphans(ctx)
-			c.writeBack(ctx, c.o.Clock()-int64(writeBackAfter))
+			c.writeBackOld(ctx)
 			c.repeatReleases(ctx)
 		}
 	})

@@ -2,34 +2,59 @@ package client
 
 import (
 	"context"
-	"math"
+	"sync/atomic"
 
 	"github.com/wakefs/wakefs/fs"
 )
 
-// WriteBackNow makes Run commit all buffered writes, however young they are. It does not block.
-func (c *Client) WriteBackNow() {
+// writeBacks holds the requests of WriteBackNow.
+type writeBacks struct {
+	requested chan struct{}                 // holds a token after a request
+	next      atomic.Pointer[chan struct{}] // closed at the end of the next write-back to begin
+}
+
+func (w *writeBacks) init() {
+	w.requested = make(chan struct{}, 1)
+	w.next.Store(new(make(chan struct{})))
+}
+
+// WriteBackNow makes Run commit all buffered writes, however young they are. It does not block. The
+// channel is closed when each of those writes is committed or has failed, unless Run ends first.
+func (c *Client) WriteBackNow() <-chan struct{} {
+	done := *c.writeBacks.next.Load()
 	select {
-	case c.writeBacks <- struct{}{}:
+	case c.writeBacks.requested <- struct{}{}:
 	default:
 	}
+	return done
 }
 
 // writeBackOnRequest serves WriteBackNow until ctx ends.
 func (c *Client) writeBackOnRequest(ctx context.Context) {
 	for {
 		select {
-		case <-c.writeBacks:
-			c.writeBack(ctx, math.MaxInt64)
+		case <-c.writeBacks.requested:
 		case <-ctx.Done():
 			return
+		}
+
+		done := *c.writeBacks.next.Swap(new(make(chan struct{})))
+		c.writeBack(ctx, (*file).hasUncommitted)
+		if ctx.Err() == nil {
+			close(done)
 		}
 	}
 }
 
-// writeBack flushes files whose oldest unflushed write was made before the time old.
-func (c *Client) writeBack(ctx context.Context, old int64) {
-	for _, f := range c.getFiles(func(f *file) bool { return f.dirtySince(old) }) {
+// writeBackOld flushes files whose oldest unflushed write is older than writeBackAfter.
+func (c *Client) writeBackOld(ctx context.Context) {
+	old := c.o.Clock() - int64(writeBackAfter)
+	c.writeBack(ctx, func(f *file) bool { return f.dirtySince(old) })
+}
+
+// writeBack flushes the chosen files.
+func (c *Client) writeBack(ctx context.Context, chosen func(*file) bool) {
+	for _, f := range c.getFiles(chosen) {
 		err := f.commit(ctx, flushOptions{wait: fs.Committed})
 		switch {
 		case fs.KindOf(err) == fs.KindQuota && c.budget.Exhausted(): // functions and uploads share it

@@ -21,8 +21,6 @@ type frontend struct {
 	files *client.Client
 	mount atomic.Pointer[mount.Mount]
 
-	shared atomic.Bool // other mounts exist, so the kernel's caches can become stale
-
 	keeper *mount.Keeper       // nil if the mount ends with the process; see keeper.go
 	kept   *client.KeptSession // nil without a keeper
 	pauses bool                // see PauseOnClose
@@ -111,21 +109,6 @@ func (n *Node) mountName() string {
 	return fs.SessionMount.Name(peers.HostName() + ":" + n.cfg.Mount)
 }
 
-// severalMounts reports whether a mount other than the named one has a session. Identically
-// configured machines may use the same name, so a duplicate counts too.
-func severalMounts(sessions []fs.SessionInfo, name string) bool {
-	mine := 0
-	for i := range sessions {
-		if s := &sessions[i]; s.Kind().Caches() {
-			mine++
-			if s.Name != name || mine > 1 {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // openClient creates the mount's client, resumes a paused mount, and starts the janitor.
 func (n *Node) openClient(ctx context.Context) error {
 	s, err := n.openSession(ctx, func() (fs.Meta, error) { return n.sessions.Await(ctx, n.mountName()) })
@@ -145,7 +128,7 @@ func (n *Node) openClient(ctx context.Context) error {
 	abandoned.Sessions = slices.DeleteFunc(abandoned.Sessions, func(id fs.SessionID) bool { return id == s.Session() })
 	o := client.Options{
 		Meta: s, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "files"), Postpones: true,
-		Relaxed: n.cfg.Relaxed, Distant: n.router.Others, Shared: n.shared.Load, Storing: storing,
+		Relaxed: n.cfg.Relaxed, Distant: n.router.Others, Shared: n.sharing.shared.Load, Storing: storing,
 		RemoteLeader: func() bool { return n.router.Others() && !n.meta.Leads() },
 		Connections:  n.router.Remote().Connections, // its own replica is not exchanged while it runs
 		Ragged:       func(ino fs.Ino) { n.janitor.Load().QueueCompaction(ino) },
@@ -182,7 +165,7 @@ func (n *Node) mountOptions() mount.Options {
 	return mount.Options{
 		Dir: n.cfg.Mount, Log: n.log.With("part", "mount"), Observe: n.metrics.ObserveRequest, Suid: n.cfg.Suid,
 		Dev: n.cfg.Dev, LocalLocks: n.cfg.LocalLocks, Hides: n.cfg.MountHides, Changes: &n.stripes.Waits().Requests,
-		Remote: n.router.Others, Shared: n.shared.Load, Background: n.cfg.sizes().backgroundRequests(),
+		Remote: n.router.Others, Shared: n.sharing.shared.Load, Background: n.cfg.sizes().backgroundRequests(),
 	}
 }
 

@@ -101,17 +101,8 @@ func (n *Node) heartbeat(ctx context.Context) error {
 		return err
 	}
 	n.repair.Observe(st.Degraded)
-	shared := n.router.Others() || n.s3.listener != nil || severalMounts(st.Sessions, n.mountName())
-	if !shared { // unlike a new mount, one that returns does not wait until this one has noticed it
-		if shared, err = n.meta.HasSuspendedMount(); err != nil {
-			return err
-		}
-	}
-	if was := n.shared.Swap(shared); shared && !was {
-		if m := n.frontend.mount.Load(); m != nil {
-			m.Changed(fs.Change{}) // invalidate what the kernel cached with a long TTL
-			n.files.WriteBackNow() // a sole mount's unlocks have left their writes buffered
-		}
+	if err := n.updateSharing(); err != nil {
+		return err
 	}
 	return client.KeepSessionAlive(ctx, n.session)
 }

@@ -107,6 +107,7 @@ type Node struct {
 
 	// The files.
 	frontend
+	sharing    sharing
 	mountGroup *lifecycle.Group // the mount's session, which Close ends first
 
 	// The functions.

@@ -52,7 +52,7 @@ func (n *Node) listenS3(context.Context) error {
 		return nil
 	}
 	// A lone mount learns of others' changes some milliseconds late, and would deny a new upload.
-	n.shared.Store(true)
+	n.sharing.shared.Store(true)
 	n.s3.url = strings.TrimSuffix(cfg.URL, "/")
 	return n.listenHTTP(&n.s3.httpServer, "s3", cfg.Listen, cfg.Domain, cfg.Cert, cfg.CertKey)
 }

@@ -20,7 +20,7 @@ func (n *Node) newServer() *wire.Server {
 		Log: n.log.With("part", "wire"), SessionKey: n.trust.SessionKey(), BulkMemory: int(n.cfg.sizes().bulk),
 		Foreground: &n.metrics.Users,
 	})
-	n.served.Node = n.meta
+	n.served.Node, n.served.AdmitMount = n.meta, n.admitMount
 	n.trust.RequireFormat(n.neededFormat)
 	n.wire.ServeMeta(&n.served)
 	n.wire.ServeRaft(n.raft)

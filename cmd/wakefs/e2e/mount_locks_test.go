@@ -1,10 +1,14 @@
 package e2e
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"os"
+	"os/exec"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -239,25 +243,50 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 }
 
+// lockedWriter fills a file with ones under a lock, and keeps the file open until its input ends.
+// It is a process of its own, because each child of the test closes its copy of the test's
+// descriptors, which commits.
+const lockedWriter = `
+import fcntl, os, sys
+f = os.open(sys.argv[1], os.O_RDWR)
+fcntl.flock(f, fcntl.LOCK_EX)
+os.write(f, b"1" * os.fstat(f).st_size)
+fcntl.flock(f, fcntl.LOCK_UN)
+print(flush=True)
+sys.stdin.read()
+`
+
 // TestLockRenewsOnLaterMount checks that a lock's holder reads what was written under the previous
-// lock, even if the holder's mount did not exist then.
+// lock, even if the holder's mount did not exist then. The disk takes longer to store the writes
+// than a mount takes to start.
 func TestLockRenewsOnLaterMount(t *testing.T) {
-	n := startNode(t)
-	m := newNode(t)
-	m.at = n.data
-	m.launch() // first, because a new process closes its copy of a descriptor, which commits
+	testkit.NeedRoot(t) // to mount a slow disk
+	disk, delay := mountSlowDisk(t, t.TempDir())
+	n := newNode(t, "--disk", disk)
+	n.start()
 
-	first := openOnBoth(t, "count", 8, n)[0]
-	succeed(t, unix.Flock(int(first.Fd()), unix.LOCK_EX))
-	_, err := countUp(first, 0)
-	succeed(t, errors.Join(err, unix.Flock(int(first.Fd()), unix.LOCK_UN)))
+	const size = 200_000 // too large to be inline
+	n.write("locked", strings.Repeat("0", size))
+	delay.Store(int64(4 * time.Second))
+	defer delay.Store(0)
 
-	m.awaitReady()
-	second, err := os.OpenFile(m.path("count"), os.O_RDWR, 0)
+	writer := exec.Command("python3", "-c", lockedWriter, n.path("locked"))
+	writer.Stderr = os.Stderr
+	input, err := writer.StdinPipe()
 	succeed(t, err)
-	defer second.Close()
-	succeed(t, unix.Flock(int(second.Fd()), unix.LOCK_EX))
-	if count, err := countUp(second, 0); count != 2 || err != nil {
-		t.Errorf("the second holder has counted to %d: %v", count, err)
+	output, err := writer.StdoutPipe()
+	succeed(t, err)
+	succeed(t, writer.Start())
+	defer func() { succeed(t, errors.Join(input.Close(), writer.Wait())) }()
+	_, err = output.Read(make([]byte, 1))
+	succeed(t, err)
+
+	f, err := os.Open(n.mount().path("locked"))
+	succeed(t, err)
+	defer f.Close()
+	succeed(t, unix.Flock(int(f.Fd()), unix.LOCK_EX))
+	content, err := io.ReadAll(f)
+	if ones := bytes.Count(content, []byte("1")); ones != size || err != nil {
+		t.Errorf("the second holder reads %d of the first holder's %d bytes: %v", ones, size, err)
 	}
 }

@@ -13,11 +13,22 @@ import (
 type Served struct {
 	*meta.Node
 	Router atomic.Pointer[Router] // nil while the node starts
+
+	// AdmitMount is called when a mount's session has been opened, and delays the reply.
+	AdmitMount func(context.Context) error
 }
 
 // OpenSession implements fs.MetaService.
 func (s *Served) OpenSession(ctx context.Context, name string) (fs.Meta, error) {
-	return s.redirect(s.Node.OpenSession(ctx, name))
+	m, err := s.redirect(s.Node.OpenSession(ctx, name))
+	if kind, _ := fs.ParseSessionName(name); err != nil || !kind.Caches() {
+		return m, err
+	}
+
+	if err := s.AdmitMount(ctx); err != nil {
+		return nil, err // the session expires, as after a lost reply
+	}
+	return m, nil
 }
 
 // Attach implements wire.Attacher.
