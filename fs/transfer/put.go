@@ -259,7 +259,8 @@ func (p *put) large(src string, st *unix.Stat_t, f client.NewFile, existing fs.A
 		}
 		n, err := p.write(in, h, st.Size, sparse)
 		changed := checkUnchanged(in, st)
-		if err == nil {
+		written := err == nil
+		if written {
 			err = h.Flush(p.ctx)
 		}
 		if err == nil {
@@ -270,6 +271,9 @@ func (p *put) large(src string, st *unix.Stat_t, f client.NewFile, existing fs.A
 			p.remove(h.Ino(), &f)
 		} else if err != nil {
 			h.BreakOff("its copy has failed")
+		}
+		if !written {
+			_ = h.Flush(p.ctx) // it fails as the write did, and only then counts that error as reported
 		}
 		if releaseErr := h.Release(p.ctx); err == nil { // otherwise it failed for the same reason
 			err = releaseErr
