@@ -138,7 +138,9 @@ func firstMinuteIn(t *testing.T, dir string) {
 			t.Errorf("the first minute lacks %q:\n%s", want, out)
 		}
 	}
-	if thumbnails, err := os.ReadDir(u.path("mnt/photos/thumbs")); len(thumbnails) != 1 {
-		t.Errorf("the thumbnails are %v: %v", thumbnails, err)
+
+	// The photo has a thumbnail, and the rejected file an explanation.
+	if got := (checkout{t, dir}).ok("ls -A mnt/photos/thumbs"); got != "bad.jpg.txt\nflow.png\n" {
+		t.Errorf("the folder of thumbnails has:\n%s", got)
 	}
 }
