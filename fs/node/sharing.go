@@ -75,7 +75,9 @@ func (n *Node) setSharedLocked(shared bool) {
 }
 
 // admitMount is called when another mount has opened its session. It returns once that mount can
-// read what programs have written under a lock on the node's own mount.
+// read what programs have written under a lock on the node's own mount, or once storing those
+// writes has failed. As at an unlock, full disks must not block other mounts; the writer gets the
+// error from fsync or close.
 func (n *Node) admitMount(ctx context.Context) error {
 	n.sharing.mu.Lock()
 	n.setSharedLocked(true)

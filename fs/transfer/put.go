@@ -273,7 +273,9 @@ func (p *put) large(src string, st *unix.Stat_t, f client.NewFile, existing fs.A
 			h.BreakOff("its copy has failed")
 		}
 		if !written {
-			_ = h.Flush(p.ctx) // it fails as the write did, and only then counts that error as reported
+			// Without a close, the client would report a lack of space again when the copy ends.
+			// The file has already failed, so a second error adds nothing.
+			_ = h.Flush(p.ctx)
 		}
 		if releaseErr := h.Release(p.ctx); err == nil { // otherwise it failed for the same reason
 			err = releaseErr
