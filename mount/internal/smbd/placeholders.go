@@ -44,8 +44,8 @@ type Placeholders struct {
 type placeholder struct {
 	client   *client
 	release  func()
-	breakOff func() // nil if the file has its content
-	expiry   *time.Timer
+	breakOff func()      // nil if the file has its content
+	expiry   *time.Timer // nil if the file has its content; see lingerLocked
 }
 
 // A client's fields are guarded by Placeholders.mu.
@@ -55,6 +55,7 @@ type client struct {
 	writing   int // requests in progress
 	lastWrite time.Time
 	timer     *time.Timer
+	lingered  chan struct{} // closed when the latest Linger has ended; nil before the first
 }
 
 // NewPlaceholders returns an empty table.
@@ -66,18 +67,18 @@ func NewPlaceholders(log *slog.Logger) *Placeholders {
 // calls release exactly once: immediately if the table is full or closed. For breakOff, see
 // Abandon.
 func (t *Placeholders) Hold(ino fs.Ino, process uint32, release, breakOff func()) {
-	t.take(ino, process, &placeholder{release: release, breakOff: breakOff}, maxHold)
+	t.take(ino, process, &placeholder{release: release, breakOff: breakOff})
 }
 
 // Linger is like Hold, for a file that has its content. It prolongs no earlier Linger, so that a
 // file which is written every second still arrives.
 func (t *Placeholders) Linger(ino fs.Ino, process uint32, release func()) {
-	t.take(ino, process, &placeholder{release: release}, linger)
+	t.take(ino, process, &placeholder{release: release})
 }
 
 func (p *placeholder) isEmpty() bool { return p.breakOff != nil }
 
-func (t *Placeholders) take(ino fs.Ino, process uint32, p *placeholder, wait time.Duration) {
+func (t *Placeholders) take(ino fs.Ino, process uint32, p *placeholder) {
 	t.mu.Lock()
 	var earlier *placeholder
 	if held := t.files[ino]; held != nil && (held.isEmpty() || p.isEmpty()) {
@@ -85,7 +86,7 @@ func (t *Placeholders) take(ino fs.Ino, process uint32, p *placeholder, wait tim
 	}
 	admitted := t.files[ino] == nil && t.admitsLocked()
 	if admitted {
-		t.addLocked(ino, process, p, wait)
+		t.addLocked(ino, process, p)
 	}
 	t.mu.Unlock()
 
@@ -118,7 +119,7 @@ func (t *Placeholders) admitsLocked() bool {
 	return !full && !t.closed
 }
 
-func (t *Placeholders) addLocked(ino fs.Ino, process uint32, p *placeholder, wait time.Duration) {
+func (t *Placeholders) addLocked(ino fs.Ino, process uint32, p *placeholder) {
 	c := t.clients[process]
 	if c == nil {
 		c = &client{process: process}
@@ -129,10 +130,31 @@ func (t *Placeholders) addLocked(ino fs.Ino, process uint32, p *placeholder, wai
 	c.noteWriteLocked()
 
 	p.client = c
-	p.expiry = time.AfterFunc(wait, func() { t.releaseIf(ino, func(held *placeholder) bool { return held == p }) })
 	t.files[ino] = p
 	t.count.Add(1)
 	t.unreleased.Add(1)
+
+	expire := func() { t.releaseIf(ino, func(held *placeholder) bool { return held == p }) }
+	if p.isEmpty() {
+		p.expiry = time.AfterFunc(maxHold, expire)
+	} else {
+		c.lingerLocked(expire)
+	}
+}
+
+// lingerLocked calls expire after linger, and after the client's earlier files have expired. Timers
+// alone would not keep the order of files that were closed in quick succession.
+func (c *client) lingerLocked(expire func()) {
+	previous, done := c.lingered, make(chan struct{})
+	c.lingered = done
+
+	time.AfterFunc(linger, func() {
+		defer close(done)
+		if previous != nil {
+			<-previous
+		}
+		expire()
+	})
 }
 
 func (c *client) noteWriteLocked() {
@@ -233,7 +255,9 @@ func (t *Placeholders) removeLocked(ino fs.Ino) *placeholder {
 		return nil
 	}
 
-	p.expiry.Stop()
+	if p.isEmpty() {
+		p.expiry.Stop()
+	}
 	delete(t.files, ino)
 	if t.count.Add(-1) == 0 {
 		t.warned = false

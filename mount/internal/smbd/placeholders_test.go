@@ -79,6 +79,24 @@ func TestWrittenFileLingersOnce(t *testing.T) {
 	})
 }
 
+func TestWrittenFilesKeepTheirOrder(t *testing.T) {
+	inVirtualTime(t, func(p *play) {
+		slow := make(chan struct{})
+		p.Linger(3, finder, func() {
+			<-slow
+			p.releaser(3)()
+		})
+		p.Linger(2, finder, p.releaser(2))
+		p.Linger(1, finder, p.releaser(1))
+		p.Linger(4, scanner, p.releaser(4))
+
+		p.Release(2)
+		p.after(linger, 2, 4)
+		close(slow)
+		p.after(0, 3, 1)
+	})
+}
+
 func TestBrokenCopyLeavesItsEmptyFilesUnfinished(t *testing.T) {
 	inVirtualTime(t, func(p *play) {
 		p.hold(1, finder)
