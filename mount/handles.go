@@ -22,6 +22,8 @@ type handle struct {
 	flushed atomic.Bool // a descriptor was closed, and nothing has been written since
 	direct  atomic.Bool // it has FOPEN_DIRECT_IO
 
+	lastClose closeTimes // see order.go
+
 	// It may read, and has had O_DIRECT. Written under handles.mu.
 	uncached atomic.Bool
 	failed   atomic.Pointer[failedWrite] // nil unless its last write has failed; see rollback.go

@@ -45,13 +45,10 @@
 //
 // # Arrival
 //
-// FLUSH comes for every close of a descriptor, including dups and children's. It makes the file
-// durable, and its commit queues the arrive event. RELEASE comes after the last close, and no
-// program waits for it. The dispatcher holds arrivals back while the node's mount has the file open
-// for writing, and takes the newest at the release, which costs no second commit. A remote mount,
-// whose open files the dispatcher cannot see, announces a file at its last release. So does any
-// mount for a file that was created or truncated but never written. If Samba has left a file
-// empty, the mount delays that release; see samba.go.
+// FLUSH comes for every close of a descriptor, including dups and children's, and makes the file
+// durable. RELEASE comes after the last close, and announces the file. No program waits for a
+// RELEASE, so the mount must keep the order of arrivals itself; see order.go. The mount delays the
+// release of a file that Samba has written or left empty; see samba.go.
 package mount
 
 import (
@@ -149,6 +146,7 @@ type Mount struct {
 
 	cache   *kcache.Cache
 	handles handles
+	order   arrivalOrder
 	names   fileNames
 	retries retries
 	locks   lockTable
@@ -285,6 +283,7 @@ func (m *Mount) connect(kernel *device.Conn) {
 		Memory:         m.memory,
 	})
 	kernel.OnAnswer(m.cache.Replied)
+	kernel.OnRelease(m.expectRelease)
 }
 
 func (m *Mount) serve() {

@@ -255,6 +255,9 @@ func (m *Mount) Readlink(_ <-chan struct{}, h *gofuse.InHeader) ([]byte, gofuse.
 func (m *Mount) Link(_ <-chan struct{}, in *gofuse.LinkIn, name string, out *gofuse.EntryOut) gofuse.Status {
 	r := m.beginChange("link", &in.InHeader)
 	defer r.end()
+	if err := m.awaitReleases(r.ctx, m.order.all()); err != nil {
+		return m.status("link", in.Oldnodeid, err)
+	}
 	a, err := m.withGroups(&in.InHeader, func(caller *fs.Cred) (fs.Attr, error) {
 		return r.changeOnce(func(ctx context.Context) (fs.Attr, error) {
 			return m.c.Link(ctx, caller, fs.Ino(in.Oldnodeid), fs.Ino(in.NodeId), name)
@@ -305,6 +308,9 @@ func (m *Mount) Rename(_ <-chan struct{}, in *gofuse.RenameIn, oldName, newName 
 	}
 	if in.Flags&^(unix.RENAME_NOREPLACE|unix.RENAME_EXCHANGE|unix.RENAME_WHITEOUT) != 0 {
 		return gofuse.EINVAL
+	}
+	if err := m.awaitReleases(r.ctx, m.order.all()); err != nil {
+		return m.status("rename", in.NodeId, err)
 	}
 	op := &fs.Rename{
 		Parent: fs.Ino(in.NodeId), Name: oldName, NewParent: fs.Ino(in.Newdir), NewName: newName,

@@ -37,8 +37,10 @@ type Conn struct {
 	protocol *gofuse.ProtocolServer
 	offered  uint64
 	log      *slog.Logger
-	onReply  func(thread uint32, unique uint64) // may be nil
-	kept     *keeping                           // nil without a keeper
+	kept     *keeping // nil without a keeper
+
+	onReply   func(thread uint32, unique uint64) // may be nil
+	onRelease func(fh uint64) (handled func())   // may be nil
 
 	reader     readerRole
 	predictor  predictor
@@ -144,6 +146,11 @@ func (c *Conn) Offers(capability uint64) bool { return c.offered&capability != 0
 // OnAnswer sets a function that is called after each reply has been written, with the calling
 // thread and the request's ID. Call it before Serve. The function must not block.
 func (c *Conn) OnAnswer(f func(thread uint32, unique uint64)) { c.onReply = f }
+
+// OnRelease sets a function that is called for each RELEASE before the next request is read, and
+// thus in the kernel's order, which the handlers do not keep. The result is called when the request
+// has been handled or refused. Call OnRelease before Serve. The function must not block.
+func (c *Conn) OnRelease(f func(fh uint64) (handled func())) { c.onRelease = f }
 
 // Serve handles requests until the connection has ended or is paused, and all handlers have
 // returned.

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -65,8 +66,14 @@ func (f *anyFS) SetXAttr(_ <-chan struct{}, _ *gofuse.SetXAttrIn, attr string, d
 	return gofuse.OK
 }
 
+// Open gives each handle the number of its file's size.
+func (f *anyFS) Open(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
+	out.Fh = attrOf(in.NodeId).Size
+	return gofuse.OK
+}
+
 // mounted serves an anyFS until the test ends, and fails the test if Serve does not return then.
-func mounted(t *testing.T, byHelper bool, lookup func(name string)) *Conn {
+func mounted(t *testing.T, byHelper bool, lookup func(name string), prepare ...func(*Conn)) *Conn {
 	t.Helper()
 	testkit.NeedFUSE(t)
 	o := &gofuse.MountOptions{
@@ -78,6 +85,9 @@ func mounted(t *testing.T, byHelper bool, lookup func(name string)) *Conn {
 	c, err := Open(&anyFS{RawFileSystem: gofuse.NewDefaultRawFileSystem(), lookup: lookup}, t.TempDir(), o, slog.Default())
 	if err != nil {
 		t.Fatal(err)
+	}
+	for _, f := range prepare {
+		f(c)
 	}
 	var ended atomic.Bool
 	go func() {
@@ -128,6 +138,40 @@ func TestHandlersWaitForEachOther(t *testing.T) {
 		})
 	}
 	testkit.Until(t, "all requests are taken", func() bool { return came.Load() == n })
+}
+
+// TestReleaseIsReportedBeforeTheNextRequest uses a slow OnRelease, which the lookup that follows
+// the close would overtake if another worker could read that lookup.
+func TestReleaseIsReportedBeforeTheNextRequest(t *testing.T) {
+	const files = 20
+	var reported, handled atomic.Uint64
+	lookup := func(name string) {
+		if got, want := reported.Load(), uint64(len(name)-1); got != want {
+			t.Errorf("at the lookup after the close of handle %d, the latest release is of %d", want, got)
+		}
+	}
+	onRelease := func(fh uint64) func() {
+		if fh == 0 || fh > files { // the handle of Ready
+			return func() {}
+		}
+		for range 10_000 {
+			runtime.Gosched()
+		}
+		reported.Store(fh)
+		return func() { handled.Add(1) }
+	}
+	c := mounted(t, false, lookup, func(c *Conn) { c.OnRelease(onRelease) })
+
+	for i := range files {
+		fd, err := unix.Open(filepath.Join(c.dir, strings.Repeat("x", i+1)), unix.O_RDONLY|unix.O_CLOEXEC, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := unix.Close(fd); err != nil {
+			t.Fatal(err)
+		}
+	}
+	testkit.Until(t, "all releases are handled", func() bool { return handled.Load() == files })
 }
 
 // TestMixedLatencies checks that each request gets its own reply, whichever handlers are slow or

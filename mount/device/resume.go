@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"unsafe"
 
@@ -97,7 +99,8 @@ func (c *Conn) inheritRequests() error {
 		}
 	}
 	k.requests = map[uint64]inheritedRequest{}
-	for id, s := range slots {
+	for _, id := range slices.Sorted(maps.Keys(slots)) { // the kernel's order, for OnRelease
+		s := slots[id]
 		w := &worker{Conn: c, slot: s, inbox: inboxes[id]}
 		if !w.findRequest() {
 			return kept.Damaged("a request")
@@ -146,7 +149,9 @@ func (c *Conn) serveInherited() {
 	var begun sync.WaitGroup
 	for _, w := range c.kept.inherited {
 		begun.Add(1)
+		handled := w.reportRelease()
 		c.workers.Go(func() {
+			defer handled()
 			begun.Done()
 			w.finishInherited()
 		})

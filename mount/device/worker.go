@@ -12,6 +12,7 @@ import (
 // The opcodes that this package distinguishes, from linux/fuse.h.
 const (
 	opRead        = 15
+	opRelease     = 18
 	opGetXattr    = 22
 	opListXattr   = 23
 	opReadDir     = 28
@@ -79,15 +80,25 @@ func (w *worker) next() bool {
 func (w *worker) process() bool {
 	op := as[gofuse.InHeader](w.in[0]).Opcode
 	large := len(w.in[0]) > maxQuickBytes || replySize(w.in[0]) > maxQuickBytes
+	handled := w.reportRelease()
 	t := w.reader.beforeHandle(!large && w.predictor.quick(op))
 	began := time.Now()
 	w.handle()
+	handled()
 	w.predictor.recordLatency(op, time.Since(began))
 	if len(w.out[0]) <= maxQuickBytes { // copying a larger reply is slow too
 		t = w.reader.beforeReply(t)
 	}
 	w.writeReply()
 	return w.reader.afterReply(t)
+}
+
+// reportRelease calls the function of OnRelease if the request is a RELEASE.
+func (w *worker) reportRelease() (handled func()) {
+	if w.onRelease == nil || as[gofuse.InHeader](w.in[0]).Opcode != opRelease {
+		return func() {}
+	}
+	return w.onRelease(as[gofuse.ReleaseIn](w.in[0]).Fh)
 }
 
 // read reads one request. The kernel requires a buffer that fits the largest.

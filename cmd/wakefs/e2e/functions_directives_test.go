@@ -288,8 +288,8 @@ func TestDirectivesSurviveKill(t *testing.T) {
 	n.stop()
 }
 
-// TestOrderJourney: with order trigger a function that appends to one file never conflicts with
-// itself.
+// TestOrderJourney: with order trigger, a function gets files in the order in which a program has
+// closed, renamed or linked them. It appends to one file, and never conflicts with itself.
 func TestOrderJourney(t *testing.T) {
 	n := startNode(t)
 	n.deploy("append", scriptOf("//wake:on arrive /in/*\n//wake:order trigger", one, `
@@ -306,6 +306,17 @@ func TestOrderJourney(t *testing.T) {
 	for i := range 30 {
 		n.write(fmt.Sprintf("in/%d", i), "x")
 		want += fmt.Sprint(i, " ")
+	}
+
+	// The file that was closed last, and whose release may be pending, gets its name first.
+	for i, give := range slices.Repeat([]func(from, to string) error{os.Rename, os.Link}, 5) {
+		first, second := fmt.Sprint("a", i), fmt.Sprint("b", i)
+		n.write("tmp/"+second, "x")
+		n.write("tmp/"+first, "x")
+		for _, name := range []string{first, second} {
+			succeed(t, give(n.path("tmp", name), n.path("in", name)))
+			want += name + " "
+		}
 	}
 	n.expect("log", want)
 	var conflicts int
