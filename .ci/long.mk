@@ -92,7 +92,7 @@ kernels: ## the programs' sandbox, images, the keeper, the page cache and the PO
 	$(GO) build -o bin/wakefs-kernels ./mount/kernels
 	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package ./triggers/internal/command $(KERNELS_FLAGS))
 	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package ./mount/device $(KERNELS_FLAGS))
-	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package $(E2E) --run '$(KERNEL_TESTS)' $(KERNELS_FLAGS))
+	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package $(E2E) --run '$(KERNEL_TESTS)' --programs $(KERNELS_FLAGS))
 	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package $(E2E) --run '$(IMAGE_TESTS)' --programs --disk bin/kernels/empty $(KERNELS_FLAGS))
 	./bin/wakefs-kernels $(KERNELS_FLAGS)
 
