@@ -70,6 +70,8 @@ func newRemoteMount(t *testing.T, node *meta.Node, name string) *remoteMount {
 	m := &remoteMount{t: t, node: node}
 	s, err := client.OpenReconnecting(t.Context(), m, fs.SessionMount.Name(name), slog.New(slog.DiscardHandler))
 	m.must(err)
+	closeAtEnd(t, s)
+
 	always := func() bool { return true }
 	m.Client = client.New(client.Options{
 		Meta: s, Stripes: client.NewStripes(s, testcluster.Servers{}, 1), Distant: always, Shared: always,
@@ -78,6 +80,16 @@ func newRemoteMount(t *testing.T, node *meta.Node, name string) *remoteMount {
 	m.run()
 	t.Cleanup(func() { m.stop() })
 	return m
+}
+
+// closeAtEnd closes a session before its leader, as a node does. Work that outlasts its caller's
+// context would otherwise retry its request for ever.
+func closeAtEnd(t *testing.T, s fs.Meta) {
+	t.Cleanup(func() {
+		if err := s.Close(context.Background()); err != nil {
+			t.Errorf("close the session: %v", err)
+		}
+	})
 }
 
 // run starts the client's background work, and lets that register with the leader.
