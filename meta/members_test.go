@@ -108,7 +108,10 @@ func TestNoDirectCommitAfterAddingVoter(t *testing.T) {
 	if _, err := m.Propose(t.Context(), before, fs.Committed); err != nil {
 		t.Error(err) // it need only be in the log
 	}
-	added := n.raft.Internals().Raft.AddVoter("b", "nowhere", 0, 0)
+	log, added := n.raft.Internals(), make(chan error, 1)
+	go func() {
+		added <- log.Reconfigure(func() raft.IndexFuture { return log.Raft.AddVoter("b", "nowhere", 0, 0) })
+	}()
 	until(t, "the configuration is stored", func() bool { return len(n.Members()) == 2 })
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
@@ -117,7 +120,7 @@ func TestNoDirectCommitAfterAddingVoter(t *testing.T) {
 	}
 	n.storeMu.RUnlock()
 	// Raft commits it with the old quorum, which is why raftlog checks the new one first.
-	if err := added.Error(); err != nil {
+	if err := <-added; err != nil {
 		t.Error(err)
 	}
 }
