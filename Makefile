@@ -44,7 +44,7 @@ PROGRAMS := $(PLAIN_NODES) WAKEFS_RACE_BIN=$(CURDIR)/bin/wakefs-race
 E2E := ./cmd/wakefs/e2e
 # The gate tests these packages with the race detector too. `make race-all` adds the others.
 CORE := ./meta ./fs/client ./fs/wire ./fs/disk ./chunks \
-  $(addprefix ./triggers/internal/,dispatch deploy run calllog)
+  $(addprefix ./triggers/,dispatch deploy run calllog)
 # These libraries only compute: key exchange, signatures, matching, and the blocks of Pebble's
 # tables. Race builds leave them without instrumentation. Add none that has goroutines or atomics,
 # or that fills a map or a slice under a sync.Once: the detector would report races that are none.
@@ -61,7 +61,7 @@ files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' .)
 tagged = -tags=pebblegozstd,$(1) -count=1 \
   -run "^($$(sed -n 's/^func \(Test\w*\)(.*/\1/p' $(call files-with,$(1)) | paste -sd '|'))$$" \
   $(sort $(dir $(call files-with,$(1))))
-# The simulation changes a table of the runtime; see fs/node/sim_clock_test.go.
+# The simulation changes a table of the runtime; see cmd/wakefs/internal/node/sim_clock_test.go.
 SIM = -ldflags=-checklinkname=0 $(call tagged,sim)
 .NOTPARALLEL:
 
@@ -132,7 +132,7 @@ run: deps build ## run a node with the sample functions; it mounts ./mnt, serves
 
 # make test leaves out these packages, which compile large libraries or test the tests' own tools,
 # and the tests that call testkit.Slow.
-SLOW_PACKAGES := ./bench/... ./cmd/wakefs-csi/... ./mount/posixtest ./mount/s3/sdktest \
+SLOW_PACKAGES := ./bench/... ./cmd/wakefs-csi/... ./mount/posixtest ./cmd/wakefs/e2e/sdktest \
   ./triggers/conformance/... ./triggers/examples/csv2parquet
 # $(call all-but,PACKAGES)
 all-but = $$($(GO) list $(ORDERED) | grep -vxF "$$($(GO) list $(1))")

@@ -18,17 +18,18 @@ nightly: ## one of the long targets, another on each day
 
 # These packages have no goroutines of ours, so the race detector finds nothing, and takes ten times
 # as long. sdktest and wakefs-csi are here because the SDKs and gRPC take long to compile.
-NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/undo ./meta/state \
+NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/undo ./meta/internal/state \
   ./chunks/protection ./meta/internal/placement ./cmd/wakefs-csi/... \
-  ./mount/web/internal/... ./fs/node/internal/activity ./triggers/internal/written \
-  ./mount/posixtest ./mount/s3/sdktest ./triggers/conformance/random ./triggers/examples/... \
-  ./triggers/internal/sandboxinit ./triggers/internal/sched ./triggers/wake/... ./cmd/wakefs/internal/wrap \
+  ./cmd/wakefs/internal/console/internal/... ./cmd/wakefs/internal/node/internal/activity ./triggers/run/internal/written \
+  ./mount/posixtest ./cmd/wakefs/e2e/sdktest ./triggers/conformance/random ./triggers/examples/... \
+  ./triggers/command/internal/sandboxinit ./triggers/dispatch/internal/sched ./triggers/wake/... ./cmd/wakefs/internal/wrap \
   ./fs/acl ./fs/node/admin ./meta/internal/pending ./mount/s3/internal/sign ./triggers/layout \
-  ./chunks/ec ./cmd/wakefs/internal/source ./fs/client/internal/writelog ./fs/internal/... \
-  $(addprefix ./fs/node/internal/,datadir diagnosis grants metrics offsite/repo) ./fs/sysmem \
+  ./chunks/ec ./cmd/wakefs/internal/source ./fs/client/internal/writelog ./fs/internal/... ./fs/accept ./fs/stall \
+  $(addprefix ./cmd/wakefs/internal/node/internal/,datadir diagnosis grants metrics offsite/repo) ./fs/sysmem \
   ./fs/testkit ./meta/internal/datadir ./meta/internal/history ./mount/s3/accesskey \
   ./mount/s3/internal/checksum ./triggers/hosttest ./triggers/install ./triggers/script/calc \
-  ./triggers/worker/engine $(addprefix ./triggers/internal/,buildfile buildstore chain fold retry tail wait workspace)
+  ./triggers/worker/engine $(addprefix ./triggers/,build/buildfile build/buildstore run/chain run/internal/fold \
+  run/internal/tail dispatch/internal/retry dispatch/wait internal/workspace)
 
 .PHONY: race-all
 race-all: deps gcc programs build ## all packages with goroutines, and the simulation, under the race detector
@@ -90,7 +91,7 @@ kernels: ## the programs' sandbox, images, the keeper, the page cache and the PO
 	@./.ci/deps $(if $(findstring arm64,$(KERNELS_FLAGS)),qemu-system-arm,qemu-system-x86) python3 e2fsprogs
 	@mkdir -p bin/kernels/empty
 	$(GO) build -o bin/wakefs-kernels ./mount/kernels
-	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package ./triggers/internal/command $(KERNELS_FLAGS))
+	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package ./triggers/command $(KERNELS_FLAGS))
 	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package ./mount/device $(KERNELS_FLAGS))
 	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package $(E2E) --run '$(KERNEL_TESTS)' --programs $(KERNELS_FLAGS))
 	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package $(E2E) --run '$(IMAGE_TESTS)' --programs --disk bin/kernels/empty $(KERNELS_FLAGS))
@@ -148,7 +149,7 @@ small: deps build ## a mixed load and a million files with default flags, on a m
 wide: ## a simulated cluster that grows to 100 nodes (WAKEFS_NODES)
 	@# The variable runs it without the child process of a simulation, which has three minutes.
 	WAKEFS_TEST_SIMULATED=TestWideCluster $(GO) test -v -timeout 2h -ldflags=-checklinkname=0 \
-	  -tags=pebblegozstd,sim,wide -count=1 -run '^TestWideCluster$$' ./fs/node
+	  -tags=pebblegozstd,sim,wide -count=1 -run '^TestWideCluster$$' ./cmd/wakefs/internal/node
 
 .PHONY: schedules
 schedules: ## the simulation of test-sim with 2,000 seeds (WAKEFS_SCHEDULES), from WAKEFS_SEED on

@@ -22,7 +22,7 @@ package fs
 //	all                   Requeue.Drop                   (removed)
 //
 // That an invocation runs, or waits for a file, a server or a node, is only in the leader's memory.
-// Package triggers/internal/dispatch describes the steps that lead to each transition.
+// Package triggers/dispatch describes the steps that lead to each transition.
 type Invocation struct {
 	ID      InvocationID
 	Trigger string

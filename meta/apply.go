@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 	"github.com/wakefs/wakefs/meta/internal/raftlog"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // apply writes committed entries to the store, and skips those that it already has. The log calls

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
 // startBackground starts the work that a leader does on its own. It runs until the node closes.

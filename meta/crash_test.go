@@ -14,8 +14,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // TestMain lets the test binary be the node that a test kills.

@@ -2,8 +2,8 @@ package meta
 
 import (
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // This file has the reads that find a stripe's data in an earlier Image, from before it was moved.

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
 // changesOf decodes changes into an empty overlay.

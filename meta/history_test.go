@@ -15,9 +15,9 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/meta/internal/history"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // historyNode is a node in memory with history and one data disk, in virtual time.

@@ -9,9 +9,9 @@ import (
 	"github.com/wakefs/wakefs/fs/disk/pebblefs"
 	"github.com/wakefs/wakefs/meta/internal/archive"
 	"github.com/wakefs/wakefs/meta/internal/history"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // Image reads the files of a Cut, on any machine.

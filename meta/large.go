@@ -8,10 +8,10 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+	"github.com/wakefs/wakefs/meta/internal/state"
 	"github.com/wakefs/wakefs/meta/internal/txmemory"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
-	"github.com/wakefs/wakefs/meta/wal"
+	"github.com/wakefs/wakefs/meta/internal/wal"
 )
 
 // This file keeps a large Tx from stopping a node. Once a Tx is accepted, every member must hold it

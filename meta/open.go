@@ -6,10 +6,10 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 	"github.com/wakefs/wakefs/meta/internal/raftlog"
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 	"github.com/wakefs/wakefs/meta/internal/statestore"
-	"github.com/wakefs/wakefs/meta/kv"
 )
 
 // Open opens or creates the node in o.Dir. It does not wait for a leader; a single voter elects

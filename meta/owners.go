@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // EachID is state.EachID on this member's store, once that has the entry with an index.

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 	"github.com/wakefs/wakefs/meta/internal/pending"
+	"github.com/wakefs/wakefs/meta/internal/state"
 	"github.com/wakefs/wakefs/meta/internal/txmemory"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 
 	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // Assess reports what the data survives if the disks in without are taken away. It is meant for

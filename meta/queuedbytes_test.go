@@ -12,9 +12,9 @@ import (
 	"weak"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 	"github.com/wakefs/wakefs/meta/internal/raftlog"
 	"github.com/wakefs/wakefs/meta/internal/statestore"
-	"github.com/wakefs/wakefs/meta/kv"
 )
 
 // heldLog is a log whose writes wait between hold and release.

@@ -5,10 +5,10 @@ import (
 	"errors"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 	"github.com/wakefs/wakefs/meta/internal/leases"
 	"github.com/wakefs/wakefs/meta/internal/pending"
 	"github.com/wakefs/wakefs/meta/internal/statestore"
-	"github.com/wakefs/wakefs/meta/kv"
 )
 
 // read runs f on the session's view, in the caller's goroutine. The view has every Tx that was

@@ -7,8 +7,8 @@ import (
 
 	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // Mounts do not record the files that they only read, which would cost a commit for each open. So

@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+	"github.com/wakefs/wakefs/meta/internal/state"
 	"github.com/wakefs/wakefs/meta/internal/statestore"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
 )
 
 // A function's Tx conflicts if something that the function has read has changed since. A function

@@ -8,7 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/internal/history"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // TestRetentionIsASetting keeps history that is 20 days old, until the retention is shortened.

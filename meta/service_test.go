@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 func memory(t testing.TB, o Options) *Node {

@@ -12,8 +12,8 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/confine"
 	"github.com/wakefs/wakefs/meta/internal/gc"
 	"github.com/wakefs/wakefs/meta/internal/idalloc"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // session is the in-memory state of a session. It survives when the node loses and regains the

@@ -10,9 +10,9 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/internal/gc"
 	"github.com/wakefs/wakefs/meta/internal/history"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 	"github.com/wakefs/wakefs/meta/internal/raftlog"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // Space on the data disks

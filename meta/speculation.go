@@ -5,9 +5,9 @@ import (
 	"errors"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+	"github.com/wakefs/wakefs/meta/internal/state"
 	"github.com/wakefs/wakefs/meta/internal/txmemory"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
 )
 
 // speculation is an optimistic transaction: a private view with its own uncommitted changes. It

@@ -7,7 +7,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // This file has the reads of a speculation, and the methods that it forwards or does not support.

@@ -10,7 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta/internal/placement"
 	"github.com/wakefs/wakefs/meta/internal/raftlog"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // Stopped returns the error that has stopped this node until it is reopened, such as a disk

@@ -1,8 +1,8 @@
 package meta
 
 import (
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // Strays returns up to limit notes of type fs.Stray about a trigger, by their names. It includes

@@ -5,12 +5,12 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 	"github.com/wakefs/wakefs/meta/internal/pending"
 	"github.com/wakefs/wakefs/meta/internal/raftlog"
+	"github.com/wakefs/wakefs/meta/internal/state"
 	"github.com/wakefs/wakefs/meta/internal/txmemory"
 	"github.com/wakefs/wakefs/meta/internal/undo"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
 )
 
 // This file has what the leader does with history at an operator's request: undo, provenance and

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // Nothing overtakes a moved folder: until the files of a moved or opened folder have their events,

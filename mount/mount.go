@@ -10,7 +10,7 @@
 // direct handles, which SQLite's WAL and LMDB need, so there all handles use the page cache.
 //
 // The directories below hold the other ways to reach files: the S3 server (mount/s3) and the web
-// console (mount/web).
+// console (cmd/wakefs/internal/console).
 //
 // Lock order: kcache's locks come before handles.mu. No mutex is held during a call of the client,
 // or a notification that can wait for a request.

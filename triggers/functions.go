@@ -6,9 +6,9 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/triggers/internal/deploy"
-	"github.com/wakefs/wakefs/triggers/internal/dispatch"
-	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/deploy"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
+	"github.com/wakefs/wakefs/triggers/dispatch"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )

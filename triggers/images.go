@@ -4,9 +4,9 @@ import (
 	"context"
 	"io"
 
-	"github.com/wakefs/wakefs/triggers/internal/dispatch"
-	"github.com/wakefs/wakefs/triggers/internal/image"
-	"github.com/wakefs/wakefs/triggers/internal/imagekeeper"
+	"github.com/wakefs/wakefs/triggers/command/image"
+	"github.com/wakefs/wakefs/triggers/dispatch"
+	"github.com/wakefs/wakefs/triggers/run/imagekeeper"
 )
 
 // The types by which a node keeps the container images of the functions.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/triggers/internal/calllog"
+	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // LogDir holds a folder for each function, with the log of its results and output.

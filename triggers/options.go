@@ -7,8 +7,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/triggers/internal/dispatch"
-	"github.com/wakefs/wakefs/triggers/internal/run"
+	"github.com/wakefs/wakefs/triggers/dispatch"
+	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 

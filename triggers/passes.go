@@ -5,9 +5,9 @@ import (
 	"iter"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/internal/dispatch"
-	"github.com/wakefs/wakefs/triggers/internal/passes"
-	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
+	"github.com/wakefs/wakefs/triggers/dispatch"
+	"github.com/wakefs/wakefs/triggers/dispatch/passes"
 )
 
 // A PassSelection says which files a pass is for.

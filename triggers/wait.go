@@ -1,6 +1,6 @@
 package triggers
 
-import "github.com/wakefs/wakefs/triggers/internal/wait"
+import "github.com/wakefs/wakefs/triggers/dispatch/wait"
 
 type (
 	// A Wait says why events are not running, since when, and until when.

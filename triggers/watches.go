@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/internal/watch"
+	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 // Watches deliver file events to programs outside the cluster.

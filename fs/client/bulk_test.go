@@ -8,7 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
+	"github.com/wakefs/wakefs/meta/testcluster"
 )
 
 // lostResponseMeta applies a Tx but loses the response, as when the leader fails at that moment.

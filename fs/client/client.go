@@ -14,7 +14,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/session"
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 	"github.com/wakefs/wakefs/fs/client/internal/stripecache"
-	"github.com/wakefs/wakefs/fs/internal/stall"
+	"github.com/wakefs/wakefs/fs/stall"
 )
 
 // Options configure a Client. Meta, Stripes and Clock are required.

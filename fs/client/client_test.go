@@ -12,8 +12,8 @@ import (
 	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta/testcluster"
 )
 
 // TestFileModel runs random operations on a file through two handles and compares it with a byte

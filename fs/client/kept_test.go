@@ -12,9 +12,9 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 	"github.com/wakefs/wakefs/fs/kept"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta/testcluster"
 )
 
 // keptProcess is one process after another, each with a kept session and one open file. Its memory

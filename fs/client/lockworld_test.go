@@ -11,11 +11,11 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 	"github.com/wakefs/wakefs/fs/kept"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/meta/testcluster"
 )
 
 // roundTrip is that of a lockWorld's network. Nothing else takes virtual time there, so the time of

@@ -12,8 +12,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/meta/testcluster"
 )
 
 // remoteMount is the client of one of several mounts, in virtual time. Its files are inline.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
+	"github.com/wakefs/wakefs/meta/testcluster"
 )
 
 // TestPaths resolves paths with symbolic links.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
+	"github.com/wakefs/wakefs/meta/testcluster"
 )
 
 // TestStuckServer checks that a server that never completes a write blocks no writer, and that its

@@ -10,9 +10,9 @@ import (
 	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta/testcluster"
 )
 
 // cachedFile is a file of one stripe, open on a client with a cache of stripes.

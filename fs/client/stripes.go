@@ -7,7 +7,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client/internal/flow"
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
-	"github.com/wakefs/wakefs/fs/internal/stall"
+	"github.com/wakefs/wakefs/fs/stall"
 )
 
 // Stripes erasure-codes, places, reads and repairs stripes. It is safe for concurrent use, and one

@@ -10,7 +10,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
+	"github.com/wakefs/wakefs/meta/testcluster"
 )
 
 func (m *remoteMount) commit(op fs.Op) {

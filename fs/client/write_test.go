@@ -11,7 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
+	"github.com/wakefs/wakefs/meta/testcluster"
 )
 
 func TestWriteLargerThanTheBuffers(t *testing.T) {

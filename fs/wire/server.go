@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/wakefs/wakefs/fs/internal/accept"
+	"github.com/wakefs/wakefs/fs/accept"
 	"github.com/wakefs/wakefs/fs/internal/grant"
 )
 

@@ -12,7 +12,7 @@ import (
 )
 
 // sandboxTests is the package whose tests need more programs than BusyBox has.
-const sandboxTests = "triggers/internal/command"
+const sandboxTests = "triggers/command"
 
 // programPackages are Debian's packages with those programs.
 var programPackages = []string{

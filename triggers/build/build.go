@@ -24,7 +24,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/wakefs/wakefs/triggers/internal/buildfile"
+	"github.com/wakefs/wakefs/triggers/build/buildfile"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 

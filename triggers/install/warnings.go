@@ -9,8 +9,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/triggers/internal/host"
-	"github.com/wakefs/wakefs/triggers/internal/overlay"
+	"github.com/wakefs/wakefs/triggers/command/overlay"
+	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/wakefs/wakefs/triggers/internal/command"
+	"github.com/wakefs/wakefs/triggers/command"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"

@@ -3,7 +3,7 @@ package worker
 import (
 	iofs "io/fs"
 
-	"github.com/wakefs/wakefs/triggers/internal/command"
+	"github.com/wakefs/wakefs/triggers/command"
 )
 
 // ErrPathHangs is the cause of the error for a path of the machine that does not answer, as on a

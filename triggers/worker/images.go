@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/wakefs/wakefs/triggers/internal/command"
-	"github.com/wakefs/wakefs/triggers/internal/image"
+	"github.com/wakefs/wakefs/triggers/command"
+	"github.com/wakefs/wakefs/triggers/command/image"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/wakefs/wakefs/triggers/internal/command"
+	"github.com/wakefs/wakefs/triggers/command"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 

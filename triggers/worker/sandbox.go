@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/wakefs/wakefs/triggers/internal/command"
+	"github.com/wakefs/wakefs/triggers/command"
 	"github.com/wakefs/wakefs/triggers/internal/confine"
 )
 

@@ -10,9 +10,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
+
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/meta/kv"
 )
 
 // fsck returns the report of `wakefs fsck --quick`, and its exit code.
@@ -44,21 +45,24 @@ func (n *testNode) waitForReplicas(count int) {
 // loseName deletes a directory entry from a stopped node's store, as a hole in the log would.
 func (n *testNode) loseName(name string) {
 	n.t.Helper()
-	store, err := kv.OpenPebble(filepath.Join(n.data, "meta/state"), kv.Options{})
+	store, err := pebble.Open(filepath.Join(n.data, "meta/state"), &pebble.Options{DisableWAL: true})
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	entries, err := store.NewIter(&pebble.IterOptions{LowerBound: []byte("d"), UpperBound: []byte("e")})
 	if err != nil {
 		n.t.Fatal(err)
 	}
 	b := store.NewBatch()
-	err = store.Scan([]byte("d"), []byte("e"), false, func(k, _ []byte) bool {
-		if string(k[9:]) == name {
-			b.Delete(k)
+	for entries.First(); entries.Valid(); entries.Next() {
+		if string(entries.Key()[9:]) == name {
+			err = errors.Join(err, b.Delete(entries.Key(), nil))
 		}
-		return true
-	})
-	if b.Len() != 1 {
-		n.t.Errorf("%d entries are called %s", b.Len(), name)
 	}
-	if err := errors.Join(err, store.Commit(b), store.Flush(), store.Close()); err != nil {
+	if b.Count() != 1 {
+		n.t.Errorf("%d entries are called %s", b.Count(), name)
+	}
+	if err := errors.Join(err, entries.Close(), b.Commit(pebble.NoSync), store.Flush(), store.Close()); err != nil {
 		n.t.Fatal(err)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/wakefs/wakefs/fs/node"
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/node"
 )
 
 // These tests check that each kind of sentence is on its page; see "Words and documents" in

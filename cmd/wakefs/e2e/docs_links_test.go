@@ -13,7 +13,7 @@ const repoRoot = "../../.."
 
 // pagesOutsideDocs are the pages of the manual that are not in the directory docs.
 var pagesOutsideDocs = []string{
-	"README.md", "CHANGELOG.md", "fs/node/FORMAT.md", "fs/node/admin/JSON.md", "cmd/wakefs/e2e/README.md",
+	"README.md", "CHANGELOG.md", "cmd/wakefs/internal/node/FORMAT.md", "fs/node/admin/JSON.md", "cmd/wakefs/e2e/README.md",
 }
 
 // manualPages returns the text of the manual's pages below root, by path.

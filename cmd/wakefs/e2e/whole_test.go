@@ -11,7 +11,7 @@ import (
 
 // In these tests, writers reopen a few files and append numbered records in two halves. Functions
 // with a rule `ready` and no guard archive and remove the files. Each record must be archived once
-// and whole. TestWholeFiles in fs/node adds saves, mates and failovers.
+// and whole. TestWholeFiles in cmd/wakefs/internal/node adds saves, mates and failovers.
 
 // recordsPerWriter returns how many records each writer of a recordTrial adds.
 func recordsPerWriter(t *testing.T) int { return envInt(t, "WAKEFS_RECORDS", 40) }

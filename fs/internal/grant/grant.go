@@ -3,7 +3,7 @@
 //
 // A grant names a range of a stripe, and ends with an HMAC of that range, the stripe's record and
 // the machine's ID. It needs no expiry: a stripe never changes, its ID is never reused, and a
-// revoked machine cannot connect. Package meta/state lets no stripe be committed twice.
+// revoked machine cannot connect. Package meta/internal/state lets no stripe be committed twice.
 package grant
 
 import (

@@ -7,8 +7,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/wakefs/wakefs/mount/account"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
-	"github.com/wakefs/wakefs/mount/web/account"
 )
 
 // UserRequest is the request of "user.add" and "user.set", and with only a name of the other

@@ -8,7 +8,7 @@
 //	                     A directory above the folder has made-up attributes, and one entry.
 //	Path                 The inode is inside. It passes over the hard links outside.
 //	Propose              The Tx gets the user, the node's time, Check and Within. Its errors have
-//	                     no details, and its size is limited. meta/state/confined.go has the
+//	                     no details, and its size is limited. meta/internal/state/confined.go has the
 //	                     rules of Within. A symbolic link is marked, so no function follows it.
 //	a lock               The file is inside or open. Giving one up is always allowed.
 //	Changes              It has inode numbers, and no names.
@@ -18,7 +18,7 @@
 //	StatFS, ClusterMap   They are as for any mount.
 //	all others           They are refused.
 //
-// meta/state/within.go says what is inside. File data does not pass through this package; see
+// meta/internal/state/within.go says what is inside. File data does not pass through this package; see
 // fs.StripeProxy. A Session serves one request, and has no locks. Seen outlasts it.
 package confine
 
@@ -29,8 +29,8 @@ import (
 	"sync/atomic"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // Host is the session without any limits. Its Recalls has only names that were leased to it.

@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // DeleteAll deletes the dead stripes now, including those that are retained.

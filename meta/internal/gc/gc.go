@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
 // Host is what garbage collection needs from the metadata node.

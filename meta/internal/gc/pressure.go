@@ -2,7 +2,7 @@ package gc
 
 import (
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // Emptying a stripe with a live share u writes u/(1-u) bytes for each that it frees. The less a

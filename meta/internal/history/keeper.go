@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // Host is what this package needs from the metadata node.

@@ -17,8 +17,8 @@ import (
 	"github.com/RaduBerinde/btreemap"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // Gen numbers the Txs that a leader accepts, starting at 1 in each term. They are applied in this

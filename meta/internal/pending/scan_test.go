@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
 // TestScanInParts compares scans over many pending writes with those of one store that has them.

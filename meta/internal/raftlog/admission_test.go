@@ -9,7 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
-	"github.com/wakefs/wakefs/meta/wal"
+	"github.com/wakefs/wakefs/meta/internal/wal"
 )
 
 // appliedHost is a Host that can only report its applied index.

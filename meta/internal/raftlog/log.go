@@ -16,7 +16,7 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/internal/raftgate"
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
-	"github.com/wakefs/wakefs/meta/wal"
+	"github.com/wakefs/wakefs/meta/internal/wal"
 )
 
 // Entry is a committed entry and its position in the log.

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/wal"
+	"github.com/wakefs/wakefs/meta/internal/wal"
 )
 
 // logStore is the log as raft sees it. Any write error stops the node, unless the disk is full or

@@ -8,7 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
-	"github.com/wakefs/wakefs/meta/wal"
+	"github.com/wakefs/wakefs/meta/internal/wal"
 )
 
 // Only a single voter repairs a corrupt log. One of several voters must not, because it may have

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/disk"
-	"github.com/wakefs/wakefs/meta/wal"
+	"github.com/wakefs/wakefs/meta/internal/wal"
 )
 
 // When the disk is nearly full, Txs that need space are refused before anything is written. Reads

@@ -2,7 +2,7 @@ package statestore
 
 import (
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
 // Closed takes the place of a Store that was closed, until another is open. Every read and write

@@ -1,6 +1,6 @@
 package statestore
 
-import "github.com/wakefs/wakefs/meta/kv"
+import "github.com/wakefs/wakefs/meta/internal/kv"
 
 // Mem is a Store in memory.
 type Mem struct {

@@ -10,8 +10,8 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta/internal/archive"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // Pebble is a Store on disk. It has no write-ahead log of its own: after a crash, raft replays the

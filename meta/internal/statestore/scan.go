@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
 // Scans tracks long reads of a frozen store, which must end before the store is closed. They hold

@@ -10,7 +10,7 @@
 // rebuilds from its latest raft snapshot and its log.
 package statestore
 
-import "github.com/wakefs/wakefs/meta/kv"
+import "github.com/wakefs/wakefs/meta/internal/kv"
 
 // Store holds the applied state. Reads may run concurrently. Only one goroutine calls Begin and
 // Commit.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
-	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
 // TestWriteErrorsBackOff removes a store's directory. The store retries slowly, and logs once.

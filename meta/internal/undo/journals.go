@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // SQLite ends a transaction by deleting or emptying its journal, and applies any journal that it

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 func (w *world) attr(path string) fs.Attr {

@@ -5,8 +5,8 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta/kv"
-	"github.com/wakefs/wakefs/meta/state"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 // A Stage is where one run rehearses: as a dry run, for the plan of a replay, and before an undo in

@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"iter"
 
-	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
 // A Disk has room for what a run cannot keep in memory.

@@ -1,5 +1,5 @@
 // Package cli implements the wakefs command line, with one file for each command or group of
-// commands. `up` and `mount` run a node or a mount (package fs/node) in the foreground. Most other
+// commands. `up` and `mount` run a node or a mount (package cmd/wakefs/internal/node) in the foreground. Most other
 // commands send a request to a node's admin socket and print the response.
 package cli
 

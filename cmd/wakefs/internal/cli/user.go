@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/account"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
-	"github.com/wakefs/wakefs/mount/web/account"
 )
 
 func newUser() *cobra.Command {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/holder"
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/node"
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/node"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers"
 )

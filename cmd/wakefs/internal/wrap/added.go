@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
-	"github.com/wakefs/wakefs/triggers/terminal"
+	"github.com/wakefs/wakefs/triggers/command/terminal"
 )
 
 // AddedOrRemoved returns the local files that would come along now and did not at first, and the

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/wakefs/wakefs/triggers/terminal"
+	"github.com/wakefs/wakefs/triggers/command/terminal"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/wakefs/wakefs/triggers/terminal"
+	"github.com/wakefs/wakefs/triggers/command/terminal"
 )
 
 // This file records the user's paths of the machine that the sandbox hides. A call fails if it

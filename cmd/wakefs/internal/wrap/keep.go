@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/wakefs/wakefs/triggers/terminal"
+	"github.com/wakefs/wakefs/triggers/command/terminal"
 )
 
 // This file finds the names under which the command may keep files between its calls. A name that

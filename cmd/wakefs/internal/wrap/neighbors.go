@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/wakefs/wakefs/triggers/terminal"
+	"github.com/wakefs/wakefs/triggers/command/terminal"
 )
 
 // A script may lie in a home folder, among private and large files. So a function gets only the

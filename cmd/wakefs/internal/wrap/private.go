@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/wakefs/wakefs/triggers/terminal"
+	"github.com/wakefs/wakefs/triggers/command/terminal"
 )
 
 // The names of the author's files that have not come along are private. They go into a file of

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/wakefs/wakefs/triggers/terminal"
+	"github.com/wakefs/wakefs/triggers/command/terminal"
 )
 
 // This file checks the options that make calls faster.

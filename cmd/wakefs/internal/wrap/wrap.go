@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
+	"github.com/wakefs/wakefs/triggers/command/terminal"
 	"github.com/wakefs/wakefs/triggers/script"
-	"github.com/wakefs/wakefs/triggers/terminal"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 

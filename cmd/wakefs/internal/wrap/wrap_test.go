@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/triggers/command/terminal"
 	"github.com/wakefs/wakefs/triggers/script"
-	"github.com/wakefs/wakefs/triggers/terminal"
 )
 
 // project makes a directory with files the working directory of a plain terminal, and returns it.

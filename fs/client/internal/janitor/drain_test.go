@@ -12,9 +12,9 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/meta/testcluster"
 )
 
 // site is a cluster together with the files that it must keep.

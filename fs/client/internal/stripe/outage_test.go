@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/meta/testcluster"
 )
 
 var content = bytes.Repeat([]byte("0123456789"), 10_000)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/chunks/ec"
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/internal/stall"
+	"github.com/wakefs/wakefs/fs/stall"
 )
 
 // putResult is the outcome of storing a stripe on one group.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/internal/stall"
+	"github.com/wakefs/wakefs/fs/stall"
 )
 
 // Config holds a Store's dependencies. All fields but Fetch are required.

@@ -1,0 +1,182 @@
+package console
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/userfs"
+	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/mount/account"
+)
+
+// colleague returns whom the field "with" names: a user, a group, or group:GID.
+func (r *request) colleague() (c userfs.Colleague, name string, err error) {
+	u := r.user
+	name, isGroup := strings.CutPrefix(strings.TrimSpace(r.field("with")), "group:")
+	e, parse := acl.Entry{Tag: acl.NamedUser}, u.userID
+	if _, named := u.directory().Groups[account.Fold(name)]; named || isGroup {
+		e.Tag, parse = acl.NamedGroup, u.groupID
+	}
+	e.ID, err = parse(name)
+	if err != nil && !isGroup {
+		err = invalid("there is no user or group %.70q; give a name from the list, or an ID", name)
+	}
+	return u.files.Colleague(e), u.entryName(e), err
+}
+
+// entryName returns whom an entry of an ACL names.
+func (n *names) entryName(e acl.Entry) string {
+	if e.Tag == acl.NamedGroup {
+		return "the group " + n.GroupName(e.ID)
+	}
+	return n.UserName(e.ID)
+}
+
+var errSharedScripts = invalid("whoever may change a script can act as its owner; " +
+	"give your colleague a folder of their own here instead")
+
+// maxTeams bounds the groups that each page of a folder suggests.
+const maxTeams = 30
+
+// teams returns the names of the user's groups, or of all for an administrator.
+func (u *user) teams() (names []string) {
+	if u.key != nil {
+		return nil
+	}
+	for name, gid := range u.directory().Groups {
+		if u.Admin() || u.files.Cred.Member(gid) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names[:min(len(names), maxTeams)]
+}
+
+// mkdirForTeam creates a folder that only its owner and those in the field "with" may use.
+func (r *request) mkdirForTeam(p string) (reply, error) {
+	c, name, err := r.colleague()
+	if err != nil {
+		return nil, err
+	}
+	if holdsScripts(p) {
+		return nil, errSharedScripts
+	}
+	way, err := r.user.files.PassageAbove(r.Context(), p, c)
+	if err != nil {
+		return nil, err
+	}
+	if way.Exposed.Count > 0 && !r.confirmed() {
+		return r.askAboutSharing(p, name, way, userfs.Exposed{}, fileURL(path.Dir(p))), nil
+	}
+	if err := r.user.files.MkdirClosed(r.Context(), p); err != nil {
+		return nil, err
+	}
+	if _, err := r.user.files.Share(r.Context(), p, c, true, way); err != nil {
+		return nil, fmt.Errorf("the folder is made and closed, but share it again: %w", err)
+	}
+	return done(fileURL(p), "The folder is ready, and closed to all but "+name+".", ""), nil
+}
+
+func grantAccess(r *request) (reply, error) {
+	p, write := r.filePath(), r.field("may") == "change"
+	a, err := r.user.files.Stat(r.Context(), p)
+	if err != nil {
+		return nil, err
+	}
+	c, name, err := r.colleague()
+	switch {
+	case err != nil:
+		return nil, err
+	case name == r.user.UserName(a.UID):
+		return nil, invalid("this belongs to %s; name somebody else", name)
+	case write && holdsScripts(p):
+		return nil, errSharedScripts
+	}
+	way, err := r.user.files.PassageTo(r.Context(), p, c)
+	if err != nil {
+		return nil, err
+	}
+	if !r.confirmed() {
+		closed, err := r.user.files.ClosedBelow(r.Context(), p, c)
+		if err != nil {
+			return nil, err
+		}
+		if way.Exposed.Count > 0 || closed.Count > 0 {
+			return r.askAboutSharing(p, name, way, closed, permissionsURL(p)), nil
+		}
+	}
+	skipped, err := r.user.files.Share(r.Context(), p, c, write, way)
+	return done(permissionsURL(p), "Shared with "+name+"."+leftOut(skipped), ""), err
+}
+
+// askAboutSharing names what a share would open against expectations: beside the way, and closed
+// folders below it.
+func (r *request) askAboutSharing(p, name string, way userfs.Passage, closed userfs.Exposed, back string) reply {
+	q := question{Button: "Share anyway", Back: back}
+	if closed.Count > 0 {
+		q.Text = append(q.Text, "This also opens closed folders or files to "+name+": "+
+			clip(400, strings.Join(listExposed(closed), ", "))+
+			". To keep them closed, move them out first, or share only the other folders.")
+	}
+	if way.Exposed.Count > 0 {
+		q.Details = listExposed(way.Exposed)
+		q.Text = append(q.Text, "To get there, "+name+" must be allowed to pass through "+way.Folders[0]+
+			". That lists nothing. But sharing cannot close these, so they can then be opened by guessing their names:")
+	}
+	return r.ask("Share "+path.Base(p)+" with "+name+"?", q)
+}
+
+func listExposed(e userfs.Exposed) []string {
+	if more := e.Count - len(e.Paths); more > 0 {
+		return append(e.Paths, "and "+number(more)+" more")
+	}
+	return e.Paths
+}
+
+func revokeAccess(r *request) (reply, error) {
+	p := r.filePath()
+	c, name, err := r.colleague()
+	if err != nil {
+		return nil, err
+	}
+	a, err := r.user.files.Stat(r.Context(), p)
+	if err != nil {
+		return nil, err
+	}
+	if a.IsDir() && !r.confirmed() {
+		return r.ask("Stop sharing "+path.Base(p)+" with "+name+"?", question{
+			Text:   []string{"This also ends their access to all that is shared separately below it."},
+			Button: "Stop sharing", Danger: true, Back: permissionsURL(p),
+		}), nil
+	}
+	skipped, err := r.user.files.Unshare(r.Context(), p, c)
+	if err != nil {
+		return nil, err
+	}
+	text := "No longer shared with " + name + "."
+	still, err := r.user.files.Admits(r.Context(), p, c)
+	if still {
+		text += " But the other permissions on this page still give access." + leftOut(skipped)
+	}
+	return done(permissionsURL(p), text, ""), err
+}
+
+// sharedPage lists what others have shared with the user, or have handed over to her.
+func sharedPage(r *request) (reply, error) {
+	homes := map[string]bool{"/home": true} // it may have only those of removed users
+	for _, other := range r.user.directory().Users {
+		for dir := other.Home; len(dir) > 1; dir = path.Dir(dir) {
+			homes[dir] = true
+		}
+	}
+	found, complete, err := r.user.files.SharedWith(r.Context(), r.user.account.Cred(), homes)
+	found = slices.DeleteFunc(found, func(s userfs.Shared) bool {
+		return s.Path == r.user.account.Home && s.Attr.UID == r.user.account.UID
+	})
+	return &page{template: "shared", Title: "Shared with you", Section: "shared", Data: struct {
+		Found    part[userfs.Shared]
+		Complete bool
+	}{paginate(r, "page", found, accessPage), complete}}, err
+}

@@ -1,0 +1,56 @@
+package console
+
+import (
+	"path"
+	"strings"
+)
+
+func mkdir(r *request) (reply, error) {
+	if err := checkName(r.field("name")); err != nil {
+		return nil, err
+	}
+	p := path.Join(r.filePath(), r.field("name"))
+	if strings.TrimSpace(r.field("with")) != "" {
+		return r.mkdirForTeam(p)
+	}
+	return done(fileURL(p), "The folder is ready.", r.shell("mkdir -p", p)), r.user.files.MkdirAll(r.Context(), p)
+}
+
+// destination returns the path in the field "to", which may be relative to a folder.
+func (r *request) destination(dir string) (string, error) {
+	to := r.field("to")
+	if to == "" {
+		return "", invalid("give a name, or a path that begins with /")
+	}
+	if strings.HasPrefix(to, "/") {
+		dir = "/"
+	}
+	return path.Join(dir, to), nil
+}
+
+func rename(r *request) (reply, error) {
+	s, err := r.selected()
+	if err != nil {
+		return nil, err
+	}
+	if len(s.paths) > 1 {
+		return nil, invalid("select only one file or folder to rename it")
+	}
+	from := s.paths[0]
+	r.recordSelection(s)
+	to, err := r.destination(path.Dir(from))
+	if err != nil {
+		return nil, err
+	}
+	if to != from {
+		if err := r.user.files.Rename(r.Context(), from, to, r.confirmed()); err != nil {
+			return r.askIfExposed(err, s, path.Dir(to))
+		}
+	}
+	next := fileURL(to)
+	if r.Form.Has("selection") { // from a row
+		next = r.backTo(r.filePath())
+	}
+	text := "Renamed " + quotedName(from) + " to " + quotedName(to) + "."
+	return done(next, text, r.shell("mv -nT", from, to)), nil
+}

@@ -1,0 +1,137 @@
+package console
+
+import (
+	"fmt"
+	"math"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/picture"
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+// A mark is a snapshot on the time line.
+type mark struct {
+	admin.Snapshot
+	At string // from the left, in percent
+}
+
+type historyData struct {
+	admin.History
+	Begin     time.Time // of the time line
+	Marks     []mark
+	TrashFrom string // where the undo records begin on it
+	Snapshots part[admin.Snapshot]
+	Quotas    part[admin.Quota]
+}
+
+func history(r *request) (reply, error) {
+	d := new(historyData)
+	p := &page{template: "history", Title: "History", Section: "history", Data: d}
+	var err error
+	if d.History, err = call(r, admin.ShowHistory, admin.None{}); err != nil || d.State == admin.HistoryNotStarted {
+		return p, err
+	}
+	list, err := call(r, admin.ListSnapshots, admin.None{})
+	if err != nil {
+		return nil, err
+	}
+	slices.Reverse(list)
+	d.drawTimeLine(list, time.Now())
+	quotas, err := call(r, admin.Quotas, admin.QuotaRequest{})
+	d.Snapshots, d.Quotas = paginate(r, "snapshots", list, 25), paginate(r, "quotas", quotas, 25)
+	return p, err
+}
+
+// drawTimeLine gives each hundredth of the line at most one mark of each kind, the newest.
+func (d *historyData) drawTimeLine(newestFirst []admin.Snapshot, now time.Time) {
+	d.Begin = now.Add(-time.Hour)
+	if !d.OldestRecord.IsZero() && d.OldestRecord.Before(d.Begin) {
+		d.Begin = d.OldestRecord
+	}
+	if n := len(newestFirst); n > 0 && newestFirst[n-1].Taken.Before(d.Begin) {
+		d.Begin = newestFirst[n-1].Taken
+	}
+	percent := func(t time.Time) string { return fmt.Sprintf("%.0f%%", picture.Place(t, d.Begin, now)) }
+	if !d.OldestRecord.IsZero() {
+		d.TrashFrom = percent(d.OldestRecord)
+	}
+	for _, s := range newestFirst {
+		m := mark{s, percent(s.Taken)}
+		if !slices.ContainsFunc(d.Marks, func(o mark) bool { return o.At == m.At && o.Automatic == m.Automatic }) {
+			d.Marks = append(d.Marks, m)
+		}
+	}
+}
+
+func startHistory(r *request) (reply, error) {
+	if !r.confirmed() {
+		return r.ask("Turn history on?", question{
+			Text: []string{"Snapshots, the trash and undo use free space, and give way when it is short.",
+				"Once a file system has had history, release 0.2.0 cannot open it or join it."},
+			Command: "wakefs history on", Button: "Turn on", Back: "/history",
+		}), nil
+	}
+	_, err := call(r, admin.SetHistory, admin.HistoryRequest{On: true})
+	return done("/history", "History is on.", "wakefs history on"), err
+}
+
+func takeSnapshot(r *request) (reply, error) {
+	name := r.field("name")
+	if strings.Contains(name, "/") {
+		return nil, invalid("the name of a snapshot cannot have a slash; use a hyphen instead")
+	}
+	_, err := call(r, admin.AddSnapshot, admin.SnapshotRequest{Name: []byte(name)})
+	return done("/history", "Took the snapshot "+name+".", admin.CommandLine("snapshot", "add", name)), err
+}
+
+func deleteSnapshot(r *request) (reply, error) {
+	name := r.field("name")
+	command := admin.CommandLine("snapshot", "remove", name)
+	if !r.confirmed() {
+		return r.ask("Delete the snapshot "+name+"?", question{
+			Text:    []string{"The versions of files that only this one snapshot has are gone for good."},
+			Command: command, Button: "Delete", Danger: true, Back: "/history",
+		}), nil
+	}
+	_, err := call(r, admin.RemoveSnapshot, admin.SnapshotRequest{Name: []byte(name)})
+	return done("/history", "Deleted the snapshot "+name+". Its space is freed in the background.", command), err
+}
+
+func setQuota(r *request) (reply, error) {
+	if r.field("folder") == "" {
+		return nil, invalid("name the folder, such as /home/ada")
+	}
+	dir := path.Clean("/" + r.field("folder"))
+	q, args := admin.QuotaRequest{Path: []byte(dir), Remove: r.field("remove") != ""}, []string{"quota", "add", dir}
+	if text := r.field("size"); text != "" {
+		n, err := humanize.ParseBytes(text)
+		if err != nil || n > math.MaxInt64 {
+			return nil, invalid("%q is not a size, such as 10GiB", text)
+		}
+		q.MaxBytes, args = new(int64(n)), append(args, text)
+	}
+	if text := r.field("files"); text != "" {
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil || n < 0 {
+			return nil, invalid("%q is not a number of files", text)
+		}
+		q.MaxFiles, args = &n, append(args, "--files", text)
+	}
+	text := "The quota of " + dir + " is set."
+	if q.Remove {
+		text, args = dir+" has no quota any more.", []string{"quota", "remove", dir}
+	} else if q.MaxBytes == nil && q.MaxFiles == nil {
+		return nil, invalid("give a size, a number of files, or both")
+	}
+	_, err := call(r, admin.Quotas, q)
+	return done("/history", text, admin.CommandLine(args...)), err
+}
+
+// CutShort reports whether history has given way within the last day.
+func (d *historyData) CutShort() bool { return time.Since(d.GaveWay) < 24*time.Hour }

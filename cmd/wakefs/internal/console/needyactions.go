@@ -1,0 +1,91 @@
+package console
+
+import (
+	"path"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// What a function's owner can do about the files that need a person. The field "folder" names the
+// folder from whose list the request comes.
+
+// attentionList returns the URL of the list from which a request comes, and its folder or "".
+func (r *request) attentionList(function string) (back, folder string) {
+	folder = r.field("folder")
+	if folder == "" {
+		return functionURL(function) + "/attention", ""
+	}
+	folder = path.Clean("/" + folder)
+	return "/attention" + strings.TrimPrefix(fileURL(folder), "/files"), folder
+}
+
+func runNeedy(r *request) (reply, error) {
+	f, err := r.function("")
+	if err != nil {
+		return nil, err
+	}
+
+	q := admin.StateRunRequest{States: []fs.FileState{fs.FileRejected, fs.FileFailed, fs.FileMissing}}
+	q.Trigger, q.DryRun = f.Name, !r.confirmed()
+	args := []string{"function", "run", f.Name, "--state", "rejected,failed,missing"}
+	back, folder := r.attentionList(f.Name)
+	if folder != "" {
+		q.Over = strings.TrimSuffix(script.LiteralGlob(folder), "/") + "/**"
+		args = append(args, "--over", q.Over)
+	}
+
+	ask := question{Command: admin.CommandLine(args...), Button: "Run", Back: back}
+	var last admin.RunReport
+	err = lines(r, admin.RunByState, q, func(report *admin.RunReport) {
+		ask.Details = append(ask.Details, report.Paths[:min(len(report.Paths), undoDetails-len(ask.Details))]...)
+		last = *report
+	})
+	if r.confirmed() {
+		return done(back, "Queued "+count(last.Queued, "file")+"."+leftText(&last), ask.Command), err
+	}
+
+	ask.Text = []string{"This runs " + f.Name + " on the files that it has rejected, has failed on, or has not processed. " +
+		"Files that are done or dismissed do not run."}
+	if last.MovedBack > 0 {
+		ask.Text = append(ask.Text, "The files that it has moved aside go back to where they were sent.")
+	}
+	if r.user.Viewer() {
+		ask.Text = append(ask.Text, "That makes "+count(last.Matched, "file")+"."+leftText(&last))
+	} else { // the dry run has the files that are closed to the user too
+		ask.Details = r.readable(ask.Details)
+	}
+	return r.ask("Run these files again?", ask), err
+}
+
+func leftText(r *admin.RunReport) string {
+	if r.Left == 0 {
+		return ""
+	}
+	return " Left out: " + count(r.Left, "file") + " that cannot run as it is; its page says what to do."
+}
+
+func dismissNeedy(r *request) (reply, error) {
+	f, err := r.function("")
+	if err != nil {
+		return nil, err
+	}
+
+	file := path.Clean("/" + r.field("file"))
+	if _, err := r.user.files.Stat(r.Context(), file); err != nil {
+		return nil, err
+	}
+	list, err := r.outcomes(path.Dir(file), path.Base(file))
+	if err == nil && len(list) == 0 {
+		err = missing("you may not read this file, or no function has a state for it")
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	back, _ := r.attentionList(f.Name)
+	_, err = call(r, admin.DismissFile, admin.DismissRequest{Trigger: f.Name, Path: []byte(file)})
+	return done(back, "Dismissed. The file stays as it is.", admin.CommandLine("function", "dismiss", f.Name, file)), err
+}

@@ -1,0 +1,100 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+)
+
+// A QueueIndex finds the pending arrivals and the dead letters of an inode, for which the queue has
+// no index of its own. It reads each invocation once and keeps 24 bytes of it, so a reader that
+// keeps one pays little for a long backlog. Each hit is checked against the view.
+//
+// The zero value is empty. It must be used on the views of one file system, none older than the
+// last, and is not safe for concurrent use.
+type QueueIndex struct {
+	next   fs.InvocationID // all earlier invocations have been read
+	queued []queuedFile    // sorted
+}
+
+type queuedFile struct {
+	ino  fs.Ino
+	id   fs.InvocationID
+	path pathHash
+}
+
+func compareQueued(a, b queuedFile) int {
+	return cmp.Or(cmp.Compare(a.ino, b.ino), cmp.Compare(a.id, b.id))
+}
+
+// update reads the invocations that are new in a view. One that is retried or moved to another
+// trigger keeps its ID, or gets a new one.
+func (x *QueueIndex) update(r kv.Reader) error {
+	c, err := GetCounters(r)
+	if err != nil {
+		return err
+	}
+	live := uint64(0)
+	if err := eachStats(r, func(s *stats) { live += s.Backlog + s.Dead }); err != nil {
+		return err
+	}
+	if mostHaveEnded := uint64(len(x.queued)) > 2*live; mostHaveEnded || c.NextInvocation < x.next {
+		*x = QueueIndex{}
+	}
+
+	known := len(x.queued)
+	for _, tag := range []byte{tagInvocation, tagLetter} {
+		err := scan(r, key1(nil, tag, x.next), tagEnd(tag), false, func(k, v []byte) (bool, error) {
+			var inv fs.Invocation
+			err := parse(k, v, inv.Decode)
+			if inv.Event.Type&(fs.EventArrive|fs.EventFolder) != 0 {
+				x.queued = append(x.queued, queuedFile{inv.Event.Ino, inv.ID, hashOf(0, inv.Event.Path)})
+			}
+			return true, err
+		})
+		if err != nil {
+			x.queued = x.queued[:known]
+			return err
+		}
+	}
+
+	if len(x.queued) > known {
+		slices.SortFunc(x.queued, compareQueued)
+	}
+	x.next = c.NextInvocation
+	return nil
+}
+
+// events returns the invocations of an inode that a view has, oldest first.
+func (x *QueueIndex) events(r kv.Reader, ino fs.Ino) (list []fs.Invocation, err error) {
+	first, _ := slices.BinarySearchFunc(x.queued, queuedFile{ino: ino}, compareQueued)
+	for i := first; i < len(x.queued) && x.queued[i].ino == ino; i++ {
+		inv, err := GetInvocation(r, x.queued[i].id)
+		if err == nil {
+			list = append(list, inv)
+		} else if fs.KindOf(err) != fs.KindNotFound {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+// newestAt returns the newest arrival at a path that a view has, or nil.
+func (x *QueueIndex) newestAt(r kv.Reader, p string) (newest *fs.Invocation, err error) {
+	hash := hashOf(0, p)
+	for _, q := range x.queued {
+		if q.path != hash || (newest != nil && q.id < newest.ID) {
+			continue
+		}
+
+		inv, err := GetInvocation(r, q.id)
+		if err == nil && inv.Event.Type == fs.EventArrive && inv.Event.Path == p {
+			newest = &inv
+		} else if err != nil && fs.KindOf(err) != fs.KindNotFound {
+			return nil, err
+		}
+	}
+	return newest, nil
+}

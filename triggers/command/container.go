@@ -1,0 +1,209 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/triggers/command/image"
+	"github.com/wakefs/wakefs/triggers/command/internal/sandboxinit"
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// A command in an image gets a new sandbox for each call, since the overlay would keep its changes.
+// That sandbox is always a user namespace with one user, who has the ID of the image's USER.
+
+// ImageOwner returns the user and group to whom the files of images must belong, or -1 if that is
+// the node's own user. A node that is root has one ID for all, since calls share these files.
+func ImageOwner() int {
+	uid, isOwn := availableUser(firstUID + uidCount)
+	if isOwn {
+		return -1
+	}
+	return uid
+}
+
+// defaultImagePath is the PATH that Docker gives an image without one.
+const defaultImagePath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+func (l *Launcher) startInImage(spec *Spec, call Call) (*Process, error) {
+	typedAs := spec.Terminal
+	if typedAs == nil || typedAs.Record != "" || spec.State != "" || len(spec.From) == 0 {
+		return nil, permanentf("a function with //wake:image runs its command with RunJob, for a file, and without State or Record")
+	}
+	c := script.Container{Folders: spec.Paths, Volumes: typedAs.Volumes, Line: typedAs.Line, File: spec.From[0], Out: spec.Results}
+	mounts, err := c.Mounts()
+	if err != nil {
+		return nil, wake.Permanent(err)
+	}
+	t, err := typedOf(spec, call)
+	if err != nil {
+		return nil, err
+	}
+
+	key := image.Key{Digest: spec.Image}
+	if host, ok := call.Host.(owned); ok {
+		key.Owner = host.Owner()
+	}
+	tree, unuse := l.Images.Use(key)
+	if tree == nil {
+		return nil, &SandboxError{errors.New("this node has not unpacked the function's image")}
+	}
+
+	p := newContainer(tree, spec, call)
+	p.unuse, t.inImage = unuse, true
+	for _, v := range mounts {
+		p.plan.Image.Volumes = append(p.plan.Image.Volumes, sandboxinit.Volume{Path: v.Path, Folder: v.Folder, ReadOnly: v.ReadOnly})
+		t.mounted = append(t.mounted, v.Folder)
+	}
+	return p.launch(l, spec, call, t)
+}
+
+// newContainer returns a process that has not started, and that has no volumes yet.
+func newContainer(tree *image.Tree, spec *Spec, call Call) *Process {
+	defaults := []string{"PATH=" + defaultImagePath, "HOME=" + tree.User.Home, "HOSTNAME=wakefs", javaLimit(call.Limits.Memory)}
+	p := newProcess(&sandboxinit.Job{
+		File: spec.Args[0], Args: spec.Args, Dir: path.Join("/", cmp.Or(spec.Dir, tree.Config.WorkingDir)),
+		Env: lastValues(slices.Concat(defaults, tree.Config.Env, spec.Env)),
+	}, spec, call)
+
+	p.sandbox = &sandbox{born: time.Now(), plan: &sandboxinit.Plan{
+		UID: tree.User.UID, UserNS: true, TmpSize: call.Limits.Memory, Tasks: maxTasks(),
+		Network: planNetwork(true, spec.TCP), PIDStart: sandboxinit.NextPIDStart(),
+		Image: &sandboxinit.Image{Tree: tree.Root, GID: tree.User.GID, IsForeign: ImageOwner() >= 0},
+	}}
+	return p
+}
+
+// adjustForImage completes the user namespace. The node's own ID is not in that of a root node.
+func adjustForImage(sys *syscall.SysProcAttr, i *sandboxinit.Image) {
+	sys.GidMappings[0].ContainerID = i.GID
+	sys.AmbientCaps = append(sys.AmbientCaps, unix.CAP_DAC_OVERRIDE) // for the overlay
+	if i.IsForeign {
+		owner := ImageOwner()
+		sys.UidMappings[0].HostID, sys.GidMappings[0].HostID, sys.GidMappingsEnableSetgroups = owner, owner, true
+		sys.AmbientCaps = append(sys.AmbientCaps, unix.CAP_SETUID, unix.CAP_SETGID)
+	}
+}
+
+// detachLayers returns the further descriptors of an init process, also after an error.
+func detachLayers(p *sandboxinit.Plan) (layers []*os.File, err error) {
+	if p.Image == nil || !p.Image.IsForeign {
+		return nil, nil
+	}
+
+	for _, dir := range []string{p.Image.Tree, p.Scratch} {
+		if dir == "" {
+			continue
+		}
+		fd, err := unix.OpenTree(unix.AT_FDCWD, dir, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
+		if err != nil {
+			return layers, fmt.Errorf("bind %s: %w", dir, err)
+		}
+		layers = append(layers, os.NewFile(uintptr(fd), dir))
+
+		// Otherwise the sandbox's mounts on it would appear on the machine.
+		if err := unix.MountSetattr(fd, "", unix.AT_EMPTY_PATH, &unix.MountAttr{Propagation: unix.MS_PRIVATE}); err != nil {
+			return layers, fmt.Errorf("bind %s: %w", dir, err)
+		}
+	}
+	return layers, nil
+}
+
+// ProbeImages builds a container from an image without files, with or without scratch space.
+func (l *Launcher) ProbeImages(withScratch bool) error {
+	tree, err := l.Images.Empty()
+	if err != nil {
+		return err
+	}
+	spec := &Spec{Args: []string{"none"}}
+	if withScratch {
+		spec.Scratch = 1 << 20
+	}
+
+	call := Call{Lock: new(sync.Mutex), Limits: Limits{CPU: time.Minute, Memory: 64 << 20}}
+	p, err := newContainer(tree, spec, call).launch(l, spec, call, nil)
+	if err != nil {
+		return err
+	}
+	// A container that works gets as far as looking for the program.
+	if _, err := p.Wait(); p.result.Sandbox || !errors.Is(err, unix.ENOENT) {
+		return err
+	}
+	return nil
+}
+
+// finishContainer looks at what a container that has ended has written outside its volumes.
+func (p *Process) finishContainer() {
+	var memory unix.Statfs_t
+	if unix.Fstatfs(p.dirs[1], &memory) == nil && (memory.Bfree == 0 || memory.Ffree == 0) {
+		p.fail(ErrMemory) // the program may have gone on after a write that has failed
+	}
+
+	hasResult := slices.ContainsFunc(p.view.nodes[1:], func(n *node) bool { return (n.written || n.created) && n.path() != "" })
+	if hasResult || p.result.Status != 0 || p.view.typed == nil || p.view.typed.savesOutput {
+		return
+	}
+	if paths, count := filesOutside(p.tmps()); count > 0 {
+		p.notes = append(p.notes, fmt.Sprintf("wrote no file into wakefs, and left %s in the container, which is discarded; "+
+			"to keep a folder, %s --volume '{out}:FOLDER'", someOf(paths, count), repeatNew))
+	}
+}
+
+// filesOutside returns the first files with content in some of a container's directories, and
+// their number. Hidden files and caches do not count.
+func filesOutside(dirs []string) (paths []string, count int) {
+	const maxSearched = 10_000
+
+	searched := 0
+	for _, dir := range dirs {
+		// No process is left that could put a link in the way, and the function returns no error.
+		_ = fs.WalkDir(os.DirFS(dir), ".", func(at string, e fs.DirEntry, err error) error {
+			searched++
+			p := pathInContainer(at)
+			switch {
+			case searched > maxSearched:
+				return fs.SkipAll
+			case err != nil || at == ".":
+				return nil
+			case e.IsDir() && (e.Name()[0] == '.' || isCache(p) || p == "/var/cache"):
+				return fs.SkipDir
+			}
+
+			info, err := e.Info()
+			if err == nil && info.Mode().IsRegular() && info.Size() > 0 && e.Name()[0] != '.' && !slices.Contains(sandboxinit.HostFiles, p) {
+				record(&paths, p)
+				count++
+			}
+			return nil
+		})
+	}
+	return paths, count
+}
+
+// pathInContainer returns the path of a name in one of sandbox.tmps.
+func pathInContainer(name string) string {
+	return "/" + strings.TrimPrefix(name, sandboxinit.UpperDir+"/")
+}
+
+// adviseInImage is Policy.Advice for a container.
+func adviseInImage(failure string) string {
+	switch {
+	case noNetwork.MatchString(failure):
+		return "; a container reaches only the servers that its function declares: " + repeatNew + " --server HOST:PORT, and run " + allowCommand
+	case complaint.MatchString(failure):
+		return "; a container has its image, and of wakefs the function's folders and what --volume names, such as --volume '{dir}:/data'"
+	}
+	return ""
+}

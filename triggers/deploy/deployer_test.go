@@ -1,0 +1,113 @@
+package deploy
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/run/host"
+)
+
+// settle scans as Run does while nothing changes, until no work is deferred.
+func (c *cluster) settle(d *Deployer) {
+	c.t.Helper()
+	for range 2 {
+		done, err := d.scan(c.t.Context(), true)
+		must(c.t, err)
+		if done {
+			return
+		}
+	}
+	c.t.Fatal("the deployer still defers work, although nothing has changed")
+}
+
+// results returns the results in the log, oldest first.
+func (c *cluster) results() (list []string) {
+	entries, _ := c.out.Since(0, func(*calllog.Entry) bool { return true })
+	for _, e := range entries {
+		list = append(list, e.Result)
+	}
+	return list
+}
+
+// TestCopiedFolderIsDeployedOnce copies a function of several files for longer than the debounce
+// time, with pauses below it.
+func TestCopiedFolderIsDeployedOnce(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		c := newClusterWith(t, new(recordingPool))
+		defer c.deployer()()
+		for _, name := range []string{"a.go", "stamp.go", "b.go", "c.go"} {
+			src := "package main\n"
+			if name == "stamp.go" {
+				src = quietScript
+			}
+			for _, content := range []string{"", src} {
+				time.Sleep(debounce * 4 / 5)
+				c.write(Dir+"/team/stamp/"+name, content)
+			}
+		}
+		time.Sleep(2 * debounce)
+		if got := c.results(); !slices.Equal(got, []string{"deployed"}) {
+			t.Errorf("the log has %q", got)
+		}
+	})
+}
+
+// TestChangeAtEndOfDebounce: a save begins just as the debounce time of an earlier change ends. The
+// scan that follows sees half of it, and must not act on that.
+func TestChangeAtEndOfDebounce(t *testing.T) {
+	const script, backup = Dir + "/f.go", Dir + "/f.go~"
+	for name, begin := range map[string]func(world) error{
+		"an editor moves the script aside": func(w world) error { return w.Rename(script, backup) },
+		"half of the script is written": func(w world) error {
+			return w.WriteFile(script, []byte(quietScript[:len(quietScript)/2]))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newClusterWith(t, new(recordingPool))
+			d := c.idleDeployer()
+			c.write(script, quietScript)
+			c.settle(d)
+			c.write("/in", "an event that waits")
+
+			c.asRoot(func(w world, _ *host.Host) { must(t, begin(w)) })
+			_, err := d.scan(t.Context(), true)
+			must(t, err)
+			c.write(script, quietScript+"// saved\n")
+			c.settle(d)
+
+			if got := c.results(); !slices.Equal(got, []string{"deployed", "deployed"}) {
+				t.Errorf("the log has %q", got)
+			}
+			if paths, _ := c.waitingFor("f"); !slices.Contains(paths, "/in") {
+				t.Errorf("the waiting events are %q", paths)
+			}
+		})
+	}
+}
+
+// TestHalfCopyDoesNotGoLive writes values of which each beginning is valid too.
+func TestHalfCopyDoesNotGoLive(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		c := newClusterWith(t, new(recordingPool))
+		defer c.deployer()()
+		c.write(Dir+"/f.go", configurableScript)
+		time.Sleep(time.Second)
+
+		w := c.open(Dir + "/f.params").add("In: /m")
+		time.Sleep(copyPause / 2)
+		c.wantRule("f", "/default/*", "")
+		w.add("ine")
+		time.Sleep(2 * copyPause)
+		c.wantRule("f", "/default/*", `f.params" is closed`)
+		w.close()
+		time.Sleep(time.Second)
+		c.wantRule("f", "/mine/*", "")
+
+		c.open(Dir + "/f.params").add("/ha").kill()
+		time.Sleep(2 * copyPause)
+		c.wantRule("f", "/mine/*", "cp was killed")
+	})
+}

@@ -1,0 +1,159 @@
+package deploy
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
+	"github.com/wakefs/wakefs/triggers/dispatch"
+	"github.com/wakefs/wakefs/triggers/run/host"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+func (c *cluster) remove(paths ...string) {
+	c.t.Helper()
+	for _, p := range paths {
+		c.change(func(w world) error { return w.Remove(p) })
+	}
+}
+
+func (c *cluster) move(from, to string) {
+	c.t.Helper()
+	c.change(func(w world) error { return w.Rename(from, to) })
+}
+
+func (c *cluster) wantWaiting(name string, want ...string) {
+	c.t.Helper()
+	paths, _ := c.waitingFor(name)
+	if !slices.Equal(paths, want) {
+		c.t.Fatalf("waiting for %s: %q, want %q", name, paths, want)
+	}
+}
+
+// Each step has a new deployer, as after a restart or an election.
+func TestMissingFunctionKeepsEverything(t *testing.T) {
+	c, _ := configured(t)
+	c.do(&fs.SetTrigger{Name: "f", Disabled: true})
+	c.write("/mine/before", "x")
+	c.remove(Dir+"/f.go", Dir+"/f.params")
+	c.settle(c.idleDeployer())
+	c.write("/mine/meanwhile", "x")
+	c.write(Dir+"/f.go", configurableScript+"// edited\n")
+	c.settle(c.idleDeployer())
+	c.wantRule("f", "/mine/*", "f.params is missing")
+	c.write(Dir+"/f.params", "In: /mine\n")
+	c.settle(c.idleDeployer())
+
+	c.wantRule("f", "/mine/*", "")
+	c.wantWaiting("f", "/mine/before", "/mine/meanwhile")
+	versions, _ := c.versions("f")
+	if f := c.registered()["f"]; !f.Disabled || len(versions) != 3 {
+		t.Errorf("disabled: %v; versions: %q", f.Disabled, versions)
+	}
+}
+
+func TestMissingFunctionDoesNotExpire(t *testing.T) {
+	testkit.Slow(t)
+	testkit.Simulate(t, func(t *testing.T) {
+		c := newClusterWith(t, new(recordingPool))
+		defer c.deployer()()
+		c.write(Dir+"/f.go", quietScript)
+		time.Sleep(time.Second)
+		c.remove(Dir + "/f.go")
+		time.Sleep(time.Second)
+		c.write("/in", "x")
+		time.Sleep(25 * time.Hour)
+		c.write(Dir+"/other.go", quietScript) // causes a scan
+		time.Sleep(time.Second)
+
+		c.wantWaiting("f", "/in")
+		if f := c.registered()["f"]; !registry.IsMissing(&f) {
+			t.Errorf("registered: %+v", f)
+		}
+	})
+}
+
+// The script may have been removed because it does harm, so a refused one does not revive it.
+func TestMissingFunctionRunsOnlyWithItsScript(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		c := newClusterWith(t, new(recordingPool))
+		d := c.idleDeployer()
+		c.save(d, "f", 0)
+		c.remove(Dir + "/f.go")
+		c.settle(d)
+		c.write("/in", "x")
+		c.run()
+		defer c.stop()
+		for _, text := range []string{"", "<<<<<<< HEAD"} {
+			c.write(Dir+"/f.go", text)
+			c.settle(d)
+			time.Sleep(5 * time.Second)
+			c.wantWaiting("f", "/in")
+		}
+		c.save(d, "f", 0)
+		c.until("the event is handled", c.ended("f", 1))
+	})
+}
+
+func TestMissingFunctionStaysItsOwners(t *testing.T) {
+	for _, other := range []uint32{bob, 0} {
+		c := newClusterWith(t, new(recordingPool))
+		d := c.idleDeployer()
+		c.save(d, "f", ada)
+		c.write("/in", "x")
+		before := c.registered()["f"]
+		c.remove(Dir + "/f.go")
+		c.settle(d)
+		c.save(d, "f", other)
+		f := c.registered()["f"]
+		if f.Owner.UID != ada || f.Source != before.Source || dispatch.RuleOf(&f).Concurrency != 0 {
+			t.Fatalf("after a save by user %d: %+v", other, f)
+		}
+		c.save(d, "f", ada)
+		c.wantRule("f", "/**", "")
+		c.wantWaiting("f", "/in")
+	}
+}
+
+func TestRollbackOutlastsAbsence(t *testing.T) {
+	c, d := configured(t)
+	spec, err := script.Parse("f", map[string]string{"f.go": configurableScript})
+	must(t, err)
+	back, err := Rollback(new(c.registered()["f"]), spec.Version, []byte(configurableScript), c.clock())
+	must(t, err)
+	c.do(&fs.PutTrigger{Trigger: back})
+	c.move(Dir, "/aside")
+	c.settle(d)
+	c.move("/aside", Dir)
+	c.settle(d)
+	c.wantRule("f", "/default/*", "")
+}
+
+func TestScriptRenamedWhileRefused(t *testing.T) {
+	c := newClusterWith(t, new(recordingPool))
+	d := c.idleDeployer()
+	c.save(d, "f", 0)
+	c.write("/in", "x")
+	c.move(Dir+"/f.go", Dir+"/g.go")
+	c.change(func(w world) error { return w.Chmod(Dir+"/g.go", 0o666) })
+	c.settle(d)
+	c.change(func(w world) error { return w.Chmod(Dir+"/g.go", 0o644) })
+	c.settle(d)
+	c.wantWaiting("g", "/in")
+	c.wantWaiting("", "/in")
+}
+
+func TestRenameGivesNoHiddenEventsAway(t *testing.T) {
+	c := newClusterWith(t, new(recordingPool))
+	d := c.idleDeployer()
+	c.save(d, "f", 0)
+	c.asRoot(func(w world, _ *host.Host) { w.homes() })
+	c.change(func(w world) error { return errors.Join(w.MkdirAll(Dir+"/ada"), w.Chown(Dir+"/ada", ada, ada)) })
+	c.move(Dir+"/f.go", Dir+"/ada/f.go")
+	c.settle(d)
+	c.wantWaiting("ada.f", "/ada/own")
+}

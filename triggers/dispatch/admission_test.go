@@ -1,0 +1,282 @@
+package dispatch
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/run/host"
+	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/wake/waketest"
+	"github.com/wakefs/wakefs/triggers/worker"
+)
+
+// each returns a function that takes a second, and then handles each of its events.
+func each(handle func(c *wake.Context, e wake.Event) error) func(*scene) worker.Outcome {
+	return func(s *scene) worker.Outcome {
+		s.take(time.Second)
+		s.hostMu.Lock()
+		defer s.hostMu.Unlock()
+
+		c := wake.NewContext(s.host, wake.Invocation{Budget: waketest.Budget})
+		for _, e := range s.events {
+			if err := handle(c, e); err != nil {
+				return worker.Outcome{Result: worker.Failed, Reason: err.Error()}
+			}
+		}
+		return succeeded
+	}
+}
+
+// collect adds the contents of some files to /all, as one word.
+func collect(c *wake.Context, names ...string) error {
+	all, _ := c.ReadFile("/all")
+	for _, name := range names {
+		content, err := c.ReadFile(name)
+		if err != nil {
+			return err
+		}
+		all = append(all, content...)
+	}
+	return c.WriteFile("/all", append(all, ' '))
+}
+
+var (
+	copies   = each(func(c *wake.Context, e wake.Event) error { return collect(c, e.Path) })
+	consumes = each(func(c *wake.Context, e wake.Event) error { return errors.Join(collect(c, e.Path), c.Remove(e.Path)) })
+)
+
+// withRule runs a test with a function "f", on the leader and on another node.
+func withRule(t *testing.T, rule string, play func(*scene) worker.Outcome, test func(*testing.T, *stage)) {
+	hereAndElsewhere(t, play, func(t *testing.T, s *stage, _ string) {
+		s.deploy("f", "//wake:on "+rule+"\n//wake:allow run tool\n"+handle)
+		test(t, s)
+	})
+}
+
+// wantCollected lets the calls run, and checks the words in /all, in any order.
+func (s *stage) wantCollected(want ...string) {
+	s.t.Helper()
+	time.Sleep(20 * time.Second)
+
+	var all []byte
+	s.asRoot(func(w world, _ *host.Host) { all, _ = w.ReadFile("/all") })
+	got := strings.Fields(string(all))
+	slices.Sort(got)
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
+		results, last := s.results()
+		s.t.Errorf("the function has collected %q, want %q; the log: %s: %s", got, want, results, last.Error)
+	}
+}
+
+// wantReasons checks why the events wait.
+func (s *stage) wantReasons(want ...string) {
+	s.t.Helper()
+	var got []string
+	for _, inv := range s.waiting() {
+		got = append(got, s.d.Reason(&inv))
+	}
+	if !slices.Equal(got, want) {
+		s.t.Errorf("the events wait because %q, want %q", got, want)
+	}
+}
+
+// paused runs do while the function "f" is disabled.
+func (s *stage) paused(do func()) {
+	s.do(&fs.SetTrigger{Name: "f", Disabled: true})
+	must(s.t, s.d.Refresh(s.t.Context()))
+	do()
+	time.Sleep(time.Second)
+	s.do(&fs.SetTrigger{Name: "f"})
+	must(s.t, s.d.Refresh(s.t.Context()))
+}
+
+func (s *stage) move(from, to string) {
+	s.asRoot(func(w world, _ *host.Host) { must(s.t, errors.Join(w.MkdirAll(path.Dir(to)), w.Rename(from, to))) })
+}
+
+// However often a file has arrived, it runs once after its writer, and holds up no other.
+func TestArrivalsWaitForWriters(t *testing.T) {
+	for _, rule := range []string{
+		"arrive /in/*", "ready /in/*", "arrive /in/*\n//wake:batch 10 3s", "ready /in/*\n//wake:order trigger",
+	} {
+		t.Run(strings.ReplaceAll(rule, "/", ""), func(t *testing.T) {
+			withRule(t, rule, consumes, func(t *testing.T, s *stage) {
+				var w *writer
+				s.paused(func() {
+					s.open("/in/a").add("1").close()
+					s.write("/in/b", "b")
+					s.open("/in/a").add("2").close()
+					w = s.open("/in/a").add("3")
+				})
+				s.wantCollected("b")
+				s.wantReasons(`it waits until "/in/a" is closed`)
+
+				w.add("4").close()
+				s.wantCollected("b", "1234")
+				s.wantStats("f", 2, 0, 0, 0)
+			})
+		})
+	}
+}
+
+// The close of a file that was open for longer than its quiet time begins that time anew.
+func TestCloseRestartsSettling(t *testing.T) {
+	withRule(t, "arrive /in/*\n//wake:settle 30s", copies, func(t *testing.T, s *stage) {
+		s.write("/in/a", "1")
+		w := s.open("/in/a")
+		time.Sleep(time.Minute)
+
+		w.add("2").close()
+		s.wantCollected()
+		s.wantReasons("it waits until the file has settled")
+		s.wantCollected("12")
+	})
+}
+
+func TestWriterComesAfterTheGate(t *testing.T) {
+	moves := each(func(c *wake.Context, e wake.Event) error {
+		return errors.Join(c.Rename(e.Path, "/moved"), collect(c, "/moved"))
+	})
+	for name, play := range map[string]func(*scene) worker.Outcome{"removes": consumes, "moves": moves} {
+		for _, event := range []string{"arrive", "ready"} {
+			t.Run(event+" "+name, func(t *testing.T) {
+				withRule(t, event+" /in/*", play, func(t *testing.T, s *stage) {
+					s.write("/in/a", "1")
+					time.Sleep(time.Second / 2)
+					w := s.open("/in/a").add("2")
+					s.wantCollected()
+
+					w.add("3").close()
+					s.wantCollected("123")
+					s.wantStats("f", 1, 0, 0, 0)
+				})
+			})
+		}
+	}
+}
+
+func TestReadySparesGuards(t *testing.T) {
+	testkit.Slow(t)
+	for name, tt := range map[string]struct {
+		change func(s *stage)
+		want   []string
+	}{
+		"removed":      {func(s *stage) { s.remove("/in/d/a") }, nil},
+		"moved":        {func(s *stage) { s.move("/in/d/a", "/in/d/b") }, []string{"1"}},
+		"folder moved": {func(s *stage) { s.move("/in/d", "/elsewhere") }, nil},
+		"written":      {func(s *stage) { s.open("/in/d/a").add("2").close() }, []string{"12"}},
+		"replaced":     {func(s *stage) { s.write("/new", "2"); s.move("/new", "/in/d/a") }, []string{"2"}},
+		"chmod":        {func(s *stage) { s.chmod("/in/d/a", 0o600) }, []string{"1"}},
+	} {
+		for _, running := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", running: ", running), func(t *testing.T) {
+				withRule(t, "ready /in/**\n//wake:attempts 1", copies, func(t *testing.T, s *stage) {
+					s.paused(func() {
+						s.write("/in/d/a", "1")
+						if !running {
+							tt.change(s)
+						}
+					})
+					if running {
+						time.Sleep(time.Second / 2)
+						tt.change(s)
+					}
+					s.wantCollected(tt.want...)
+					s.wantStats("f", uint64(len(tt.want)), 0, 0, 0)
+				})
+			})
+		}
+	}
+}
+
+// Without an order, a later arrival runs before a retry of its path is due.
+func TestOvertakenRetryIsDropped(t *testing.T) {
+	play := func(s *scene) worker.Outcome {
+		if s.events[0].Size == 1 {
+			return worker.Outcome{Result: worker.Failed, Reason: "later", RetryAfter: 10 * time.Second}
+		}
+		return copies(s)
+	}
+	withRule(t, "ready /in/*\n//wake:order none", play, func(t *testing.T, s *stage) {
+		s.write("/in/a", "1")
+		time.Sleep(time.Second)
+		s.open("/in/a").add("2").close()
+		s.wantCollected("12")
+		s.wantStats("f", 1, 0, 0, 0)
+	})
+}
+
+func TestWithheldEventsUseNoRateLimit(t *testing.T) {
+	withRule(t, "ready /in/*\n//wake:limit calls=1/1h", copies, func(t *testing.T, s *stage) {
+		s.paused(func() {
+			for _, name := range []string{"gone", "open", "first", "second"} {
+				s.write("/in/"+name, name)
+			}
+			s.remove("/in/gone")
+			s.open("/in/open")
+		})
+		s.wantCollected("first")
+		s.wantReasons(`it waits until "/in/open" is closed`, "it waits for a rate limit")
+	})
+}
+
+func (s *stage) letters() []fs.Invocation {
+	list, err := s.meta.DeadLetters(s.t.Context(), "", 0, 100)
+	must(s.t, err)
+	return list
+}
+
+func TestUnfinishedFileIsHeld(t *testing.T) {
+	retry := func(s *stage) { s.do(&fs.Requeue{IDs: []fs.InvocationID{s.letters()[0].ID}}) }
+	unmark := func(s *stage) {
+		s.do(&fs.SetXattr{Ino: s.letters()[0].Event.Ino, Name: fs.UnfinishedXattr, Flags: fs.XattrRemove})
+	}
+	for name, tt := range map[string]struct {
+		then func(s *stage)
+		want []string
+		held int
+	}{
+		"left alone":   {func(*stage) {}, nil, 1},
+		"moved":        {func(s *stage) { s.move("/in/a", "/in/d/a") }, nil, 1},
+		"killed again": {func(s *stage) { s.open("/in/a").add("2").kill() }, nil, 1},
+		"deleted":      {func(s *stage) { s.remove("/in/a") }, nil, 0},
+		"resumed":      {func(s *stage) { s.open("/in/a").add("2").close() }, []string{"12"}, 0},
+		"retried":      {retry, []string{"1"}, 0},
+		"unmarked":     {unmark, []string{"1"}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRule(t, "ready /in/**\n//wake:batch 10 1s", copies, func(t *testing.T, s *stage) {
+				s.open("/in/a").add("1").kill()
+				s.write("/in/b", "b")
+				s.wantCollected("b")
+				if list := s.letters(); len(list) != 1 || !strings.HasPrefix(list[0].Error, "unfinished: cp was killed; ") {
+					t.Fatalf("the dead letters are %+v", list)
+				}
+
+				tt.then(s)
+				s.wantCollected(append(tt.want, "b")...)
+				if list := s.letters(); len(list) != tt.held || len(s.waiting()) > 0 {
+					t.Errorf("the dead letters are %+v, and %+v wait", list, s.waiting())
+				}
+			})
+		})
+	}
+}
+
+func TestArriveLogsUnfinishedFile(t *testing.T) {
+	withRule(t, "arrive /in/*", copies, func(t *testing.T, s *stage) {
+		s.open("/in/a").add("1").kill()
+		s.wantCollected("1")
+		if _, e := s.results(); e.Output != "wakefs: \"/in/a\" is unfinished: cp was killed\n" {
+			t.Errorf("the log has %q", e.Output)
+		}
+	})
+}

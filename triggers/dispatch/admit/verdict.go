@@ -1,0 +1,305 @@
+package admit
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
+	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
+	"github.com/wakefs/wakefs/triggers/dispatch/wait"
+	"github.com/wakefs/wakefs/triggers/run/gate"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// This file has the rules for an arrival. The first that applies decides:
+//
+//	                              arrive                            ready
+//	no rule selects its file      dropped                           dropped
+//	its file is gone              -                                 dropped
+//	a later arrival is queued     dropped, if it has met a writer   dropped
+//	its file has a writer         waits                             waits
+//	its file is unfinished        - (the log says so)               held for a person
+//	a mate is not whole           -                                 waits
+//	its folder may be a late part -                                 refused
+//	its call has met an obstacle  waits                             waits
+//
+// A further step has the first and the last of these rules, and that of steps.go.
+
+// A Judge applies the rules. It is safe for concurrent use.
+type Judge struct {
+	Meta     fs.Meta
+	Stripes  *client.Stripes // only for the rules of functions, like Clock
+	Clock    func() int64
+	Arrivals gate.Arrivals
+}
+
+// An action is what becomes of an event.
+type action uint8
+
+const (
+	RunEvent    action = iota
+	forgetEvent        // it is no longer waiting
+	DropEvent
+	ParkEvent    // until something in Verdict.Reads changes
+	HoldEvent    // as a dead letter; see dispatch/unfinished.go
+	FailEvent    // it uses up an attempt
+	RetryEvent   // it could not be judged
+	RefuseEvent  // as a dead letter, until a person retries it
+	RestartEvent // it is replaced by an event for the first step
+)
+
+// A Verdict is the decision about one invocation.
+type Verdict struct {
+	Inv  *fs.Invocation
+	Past sched.Wait // its latest wait
+
+	Action action
+	Reason string      // for a person; a drop without one is not logged
+	Stage  fs.Stage    // of RefuseEvent
+	Skip   fs.Skip     // of DropEvent, if no other event stands for it
+	Wait   wait.Reason // of ParkEvent and RetryEvent
+	Notes  []string    // for the log of its call
+
+	Unselected bool // it is dropped for the globs of the version
+	// HalfWritten says that a part of its unit is unfinished, and holds up nothing.
+	HalfWritten bool
+
+	Ready   bool // its rule has `ready`
+	hidden  bool // the function's owner cannot look at its path
+	deleted bool // it is a postponed arrival, whose file has been deleted since
+	File    gate.File
+	Reads   []fs.Pre // what the verdict depends on
+}
+
+func (v *Verdict) set(a action, reason string) {
+	v.Action = a
+	v.Reason = reason
+}
+
+func (v *Verdict) refuse(stage fs.Stage, cause string) {
+	v.set(RefuseEvent, cause)
+	v.Stage = stage
+}
+
+func (v *Verdict) await(o *gate.Obstacle) {
+	v.Action = ParkEvent
+	v.Wait = o.Reason()
+}
+
+// Shown returns the invocation as its function gets it.
+func (v *Verdict) Shown() fs.Invocation {
+	inv := *v.Inv
+	if v.Ready && !v.hidden {
+		v.File.Describe(&inv.Event)
+	}
+	if v.deleted {
+		inv.Event.Type = fs.EventRemove
+	}
+	return inv
+}
+
+// Decide completes a verdict. behind holds the later invocations of the same call.
+func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict, behind []fs.Invocation) error {
+	// A later event may have superseded it since it was fetched.
+	hasWaited := t.Settle > 0 || v.Inv.RetryAt != 0 || v.Inv.HasFailed() || v.Past.Since != 0
+	if hasWaited && len(registry.StillWaiting(ctx, j.Meta, []fs.Invocation{*v.Inv})) == 0 {
+		v.Action = forgetEvent
+		return nil
+	}
+	if spec.IgnoreOwn && gate.SelfCaused(v.Inv) {
+		why := "the function made this change itself"
+		if !spec.FromCommand {
+			why += ", and has //wake:ignore own"
+		}
+		v.set(DropEvent, why)
+		v.Skip = fs.SkipOwnChange
+		return nil
+	}
+
+	e := &v.Inv.Event
+	if !registry.Selects(t, e) {
+		v.set(DropEvent, "no rule of this version selects the file; it was queued for an earlier one")
+		v.Unselected, v.Skip = true, fs.SkipOutOfReach
+		return nil
+	}
+	if e.Step > 0 {
+		return j.judgeStep(ctx, t, spec, v)
+	}
+
+	isUnit := IsUnderReady(spec, e)
+	if e.Type == fs.EventArrive {
+		v.Ready = isUnit || e.Pass != 0 && registry.PassRule(t) != nil
+		if err := j.JudgeFile(ctx, v, t.Owner, behind); err != nil || v.Action != RunEvent {
+			return err
+		}
+	}
+	if v.Ready && v.File.Unfinished() != "" { // a person has released it
+		if err := j.unmark(ctx, t, v); err != nil {
+			return err
+		}
+	}
+	if isUnit && (len(spec.Needs) > 0 || e.IsFolderArrival()) {
+		if err := j.judgeUnit(ctx, t, spec, v); err != nil || v.Action != RunEvent {
+			return err
+		}
+	}
+	return j.judgeObstacle(ctx, v)
+}
+
+// IsUnderReady reports whether an event is an arrival that a rule with ready has selected.
+func IsUnderReady(spec *script.Spec, e *fs.Event) bool {
+	return e.Type == fs.EventArrive && (e.IsFolderArrival() || spec.WantsReady(e.Path))
+}
+
+// ViewAs opens a view with a user's rights. The caller must call done.
+func ViewAs(ctx context.Context, m fs.Meta, user fs.Cred) (view gate.View, done func()) {
+	view = gate.View{Speculation: m.Speculate(fs.SpeculateOptions{Cred: user}), Outside: m}
+	return view, func() { _ = view.Close(ctx) } // it has no changes
+}
+
+// Look finds the file of an arrival.
+func (v *Verdict) Look(ctx context.Context, m fs.Meta, owner fs.Cred) (err error) {
+	view, done := ViewAs(ctx, m, owner)
+	defer done()
+
+	e := &v.Inv.Event
+	if e.IsFolderArrival() {
+		v.File, err = view.FindFolder(ctx, e.Path)
+		v.hidden = fs.KindOf(err) == fs.KindAccess // judgeParts reports that
+		if v.hidden {
+			v.File, err = gate.File{Attr: fs.Attr{Ino: e.Ino, Mode: e.Mode}}, nil
+		}
+		v.Reads = view.Tx().Pre
+		return err
+	}
+	if v.Ready {
+		v.File, err = view.Find(ctx, e.Path)
+		v.hidden = fs.KindOf(err) == fs.KindAccess // the call reports that, if it needs the file
+	}
+	if !v.Ready || v.hidden {
+		v.File, err = view.Follow(ctx, e.Path, e.Ino)
+	}
+	v.Reads = view.Tx().Pre
+	return err
+}
+
+// JudgeFile applies the rules about the file of an arrival.
+func (j *Judge) JudgeFile(ctx context.Context, v *Verdict, owner fs.Cred, behind []fs.Invocation) error {
+	if err := v.Look(ctx, j.Meta, owner); err != nil {
+		return err
+	}
+	if v.Ready && v.File.Gone() {
+		v.set(DropEvent, "the file is gone")
+		v.Skip = fs.SkipOutOfReach
+		return nil
+	}
+
+	later, err := v.successor(ctx, j.Meta, &j.Arrivals, behind)
+	switch {
+	case err != nil:
+		return err
+	case later != 0:
+		v.DropFor(later)
+	case v.File.Writing && !(v.Ready && v.File.Unfinished() != ""): // else its mount has died
+		v.await(v.File.Obstacle)
+		v.Wait.Own = true
+	case v.Ready && v.File.Unfinished() != "" && !isReleased(v.Inv, &v.File):
+		v.set(HoldEvent, v.File.Unfinished())
+	}
+	return nil
+}
+
+// DropFor drops an arrival for which a later invocation stands. The file must have been looked at.
+// The log lists a version that no call will see. There is no such version if only another part of
+// the unit has changed.
+func (v *Verdict) DropFor(later fs.InvocationID) {
+	v.set(DropEvent, "")
+	if v.Ready && !v.File.IsDir() && !v.File.HasContentOf(&v.Inv.Event) {
+		v.Reason = fmt.Sprintf("this version is skipped, since the file has arrived again, as invocation %d", later)
+	}
+}
+
+// successor returns the invocation that stands for an arrival, or 0. The file must have been
+// looked at first: by the time that it has no writer, that writer's arrival is queued.
+func (v *Verdict) successor(
+	ctx context.Context, m fs.Meta, queued *gate.Arrivals, behind []fs.Invocation,
+) (fs.InvocationID, error) {
+	mergeable := v.Ready || v.File.Writing || v.Past.ForFile
+	if !mergeable {
+		return 0, nil
+	}
+
+	for i := range behind {
+		if gate.Supersedes(&behind[i], v.Inv) {
+			return behind[i].ID, nil
+		}
+	}
+	if v.File.Untouched(&v.Inv.Event) && v.File.Obstacle == nil && !v.Past.ForFile {
+		return 0, nil
+	}
+	return queued.Later(ctx, m, v.Inv)
+}
+
+// judgeObstacle keeps a call from running again while the file that has stopped it is as it was.
+func (j *Judge) judgeObstacle(ctx context.Context, v *Verdict) error {
+	met := v.Past.Met
+	if met == nil {
+		return nil
+	}
+
+	view, done := ViewAs(ctx, j.Meta, fs.Cred{})
+	defer done()
+
+	f, err := view.Find(ctx, met.RealPath)
+	stillThere := f.Ino == met.Ino && (f.Writing || met.Unfinished != "")
+	if err != nil || f.Obstacle == nil || !stillThere {
+		return err
+	}
+
+	f.Obstacle.Path = met.Path
+	v.await(f.Obstacle)
+	v.dependOn(view.Tx().Pre)
+	return nil
+}
+
+func (v *Verdict) dependOn(reads []fs.Pre) {
+	for _, read := range reads {
+		if !slices.Contains(v.Reads, read) {
+			v.Reads = append(v.Reads, read)
+		}
+	}
+}
+
+// isReleased reports whether a person has retried the letter of a file's present content.
+// fs.Requeue keeps the stage, and a failure of the released call replaces it by another.
+func isReleased(inv *fs.Invocation, f *gate.File) bool {
+	return inv.HasFailed() && f.HasContentOf(&inv.Event)
+}
+
+// unmark removes the mark of a released file, so that it holds up no other call. If the function's
+// owner may not change the file, it is released for this function alone.
+func (j *Judge) unmark(ctx context.Context, t *fs.Trigger, v *Verdict) error {
+	tx := &fs.Tx{
+		Time: j.Clock(), Cred: t.Owner, Check: true, Pre: v.Reads,
+		Ops: []fs.Op{&fs.SetXattr{Ino: v.File.Ino, Name: fs.UnfinishedXattr, Flags: fs.XattrRemove}},
+	}
+	res, err := j.Meta.Propose(ctx, tx, fs.Accepted)
+	if fs.KindOf(err) == fs.KindAccess || fs.KindOf(err) == fs.KindPermission {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	v.File.Version = res.Ops[0].Attr.Version
+	v.Reads = slices.Clone(v.Reads)
+	for i := range v.Reads {
+		if v.Reads[i].Ino == v.File.Ino {
+			v.Reads[i].Version = v.File.Version
+		}
+	}
+	return nil
+}

@@ -1,0 +1,94 @@
+package dispatch
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/watch"
+)
+
+func TestUnnamedWatchHidesNoGap(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		c := newClusterWith(t, new(recordingPool))
+		q := watch.WatchRequest{Name: "w", Events: "arrive", Globs: []string{"/*"}, NoWait: true}
+		askNewLeader := func() ([]watch.WatchEvent, error) {
+			w, err := watch.NewWatches(t.Context(), c.meta, func(fs.Ino) bool { return false }, c.clock)
+			must(t, err)
+			return w.Next(t.Context(), q)
+		}
+		_, err := askNewLeader()
+		must(t, err)
+		q.Started = true
+		c.write("/a", "x")
+		if events, err := askNewLeader(); len(events) != 1 {
+			t.Errorf("after an election: %v, %v", events, err)
+		}
+		time.Sleep(2 * watch.WatchExpiry)
+		if _, err := askNewLeader(); fs.KindOf(err) != fs.KindNotFound {
+			t.Errorf("after its expiry: %v", err)
+		}
+	})
+}
+
+// An empty answer ends `wakefs watch --once` with success.
+func TestWatchWithoutWaitingOutlastsStall(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		c := newClusterWith(t, new(recordingPool))
+		c.keepAlive()
+		w, err := watch.NewWatches(t.Context(), slowQueue{c.meta, 2 * watch.WatchPoll}, func(fs.Ino) bool { return false }, c.clock)
+		must(t, err)
+		q := watch.WatchRequest{Name: "w", Keep: true, Events: "arrive", Globs: []string{"/*"}, NoWait: true}
+		_, err = w.Next(t.Context(), q)
+		must(t, err)
+
+		c.write("/a", "x")
+		if events, err := w.Next(t.Context(), q); len(events) != 1 {
+			t.Errorf("the events are %v, %v; want one", events, err)
+		}
+	})
+}
+
+func TestWatchForWholeFiles(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		c := newClusterWith(t, new(recordingPool))
+		c.keepAlive()
+		w, err := watch.NewWatches(t.Context(), c.d.o.Feed, nil, c.clock)
+		must(t, err)
+		q := watch.WatchRequest{Name: "w", Keep: true, Events: "ready", Globs: []string{"/*"}}
+		want := func(delivered string) {
+			t.Helper()
+			events, err := w.Next(t.Context(), q)
+			must(t, err)
+
+			got := ""
+			for _, e := range events {
+				got += fmt.Sprint(e.Path, " ", e.Size, ";")
+				q.Done = append(q.Done, e.ID)
+			}
+			if got != delivered {
+				t.Errorf("the watch delivers %q, want %q", got, delivered)
+			}
+		}
+		want("")
+
+		for i := range watch.WatchPage + 1 {
+			c.open(fmt.Sprint("/half", i)).add("1").kill()
+		}
+		c.write("/gone", "x")
+		c.remove("/gone")
+		c.write("/open", "1")
+		open := c.open("/open")
+		c.write("/twice", "1")
+		c.write("/twice", "12")
+		want("/twice 2;")
+
+		time.AfterFunc(time.Second, open.close)
+		want("/open 1;")
+
+		c.open("/half0").add("2").close()
+		want("/half0 2;")
+	})
+}

@@ -1,0 +1,203 @@
+package dispatch
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/watch"
+)
+
+// A durableWatch is the watch "w" for /*, which the client "a" holds at first.
+type durableWatch struct {
+	*cluster
+	leader *watch.Watches
+}
+
+var durableRule = watch.WatchRequest{Name: "w", Keep: true, Events: "ready", Globs: []string{"/*"}, NoWait: true}
+
+func newDurableWatch(t *testing.T) *durableWatch {
+	w := &durableWatch{cluster: newClusterWith(t, new(recordingPool))}
+	w.keepAlive()
+	w.elect()
+	w.ask("a", func(q *watch.HoldRequest) { q.Take = true })
+	return w
+}
+
+func (w *durableWatch) elect() {
+	var err error
+	w.leader, err = watch.NewWatches(w.t.Context(), w.d.o.Feed, nil, w.clock)
+	must(w.t, err)
+}
+
+func (w *durableWatch) ask(client string, change func(*watch.HoldRequest)) watch.Hold {
+	w.t.Helper()
+	q := watch.HoldRequest{WatchRequest: durableRule, Client: watch.Holder{ID: client}}
+	if change != nil {
+		change(&q)
+	}
+	h, err := w.leader.Hold(w.t.Context(), q)
+	must(w.t, err)
+	return h
+}
+
+// wantHold compares the holder, and the path and failed attempts of each event.
+func (w *durableWatch) wantHold(h watch.Hold, want string) {
+	w.t.Helper()
+	got := h.Holder.ID + ":"
+	for _, e := range h.Events {
+		got += fmt.Sprint(" ", e.Path, " ", e.Attempts)
+	}
+	if got != want {
+		w.t.Fatalf("the response is %q, want %q", got, want)
+	}
+}
+
+func (w *durableWatch) letters() []fs.Invocation {
+	list, err := w.meta.DeadLetters(w.t.Context(), "", 0, 10)
+	must(w.t, err)
+	return list
+}
+
+// giveUp makes a dead letter of the oldest event.
+func (w *durableWatch) giveUp() fs.InvocationID {
+	e := w.ask("a", nil).Events[0]
+	w.ask("a", func(q *watch.HoldRequest) { q.Failed = &watch.Failure{ID: e.ID, Attempt: e.Attempts, GiveUp: true} })
+	return e.ID
+}
+
+func TestDurableWatchHasOneHolder(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		w := newDurableWatch(t)
+		take := func(q *watch.HoldRequest) { q.Take = true }
+		w.wantHold(w.ask("b", func(q *watch.HoldRequest) { q.Globs = []string{"/other"} }), "a:")
+		w.write("/f", "x")
+		first := w.ask("a", nil)
+		w.wantHold(first, "a: /f 0")
+
+		time.Sleep(3 * watch.WatchExpiry)
+		w.elect()
+		w.wantHold(w.ask("b", take), "a:")
+		if w.ask("a", nil).Leadership == first.Leadership {
+			t.Error("the holder cannot tell that the leader has changed")
+		}
+
+		w.wantHold(w.ask("b", func(q *watch.HoldRequest) { q.Take, q.Replaces = true, "a" }), "b: /f 0")
+		w.wantHold(w.ask("c", func(q *watch.HoldRequest) { q.Take, q.Replaces = true, "a" }), "b:")
+		w.ask("a", func(q *watch.HoldRequest) { q.Failed = &watch.Failure{ID: first.Events[0].ID, GiveUp: true} })
+		_, err := w.leader.Release(t.Context(), watch.ReleaseRequest{Name: "w", Holder: "a"})
+		must(t, err)
+		w.wantHold(w.ask("b", nil), "b: /f 0")
+
+		_, err = w.leader.Release(t.Context(), watch.ReleaseRequest{Name: "w"})
+		must(t, err)
+		w.wantHold(w.ask("b", nil), ":")
+		w.wantHold(w.ask("c", take), "c: /f 0")
+	})
+}
+
+func TestWatchGivesNoEventsToReleasedHolder(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		w := newDurableWatch(t)
+		time.AfterFunc(time.Second, func() {
+			w.ask("b", func(q *watch.HoldRequest) { q.Take, q.Replaces = true, "a" })
+			w.write("/f", "x")
+		})
+		w.wantHold(w.ask("a", func(q *watch.HoldRequest) { q.NoWait = false }), "b:")
+		time.Sleep(time.Second) // until the write has returned
+	})
+}
+
+func TestWatchOfEarlierReleaseStandsBy(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		w := newDurableWatch(t)
+		w.write("/f", "x")
+		q := durableRule
+		if events, err := w.leader.Next(t.Context(), q); fs.KindOf(err) != fs.KindWouldBlock {
+			t.Errorf("with --once: %v, %v", events, err)
+		}
+		q.NoWait = false
+		if events, err := w.leader.Next(t.Context(), q); len(events) > 0 || err != nil {
+			t.Errorf("beside the holder: %v, %v", events, err)
+		}
+
+		_, err := w.leader.Release(t.Context(), watch.ReleaseRequest{Name: "w", Holder: "a"})
+		must(t, err)
+		if events, err := w.leader.Next(t.Context(), q); len(events) != 1 {
+			t.Errorf("after the holder: %v, %v", events, err)
+		}
+	})
+}
+
+func TestWatchKeepsAttemptsAndDeadLetters(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		w := newDurableWatch(t)
+		w.write("/bad", "x")
+		w.write("/good", "x")
+		id := w.ask("a", nil).Events[0].ID
+		for range 2 { // as after a lost response
+			w.wantHold(w.ask("a", func(q *watch.HoldRequest) {
+				q.One = true
+				q.Failed = &watch.Failure{ID: id, Error: strings.Repeat("é", 5000)}
+			}), "a: /bad 1")
+			w.elect()
+		}
+		if inv, err := w.meta.Invocation(t.Context(), id); err != nil || len(inv.Error) > 2000 {
+			t.Errorf("an error of %d bytes is stored: %v", len(inv.Error), err)
+		}
+
+		w.giveUp()
+		good := w.ask("a", nil)
+		w.wantHold(good, "a: /good 0")
+		if dead := w.letters(); len(dead) != 1 || dead[0].ID != id || dead[0].Attempt != 2 {
+			t.Fatalf("the dead letters are %+v", dead)
+		}
+
+		time.AfterFunc(time.Second, func() {
+			_, err := w.leader.Requeue(t.Context(), watch.RequeueRequest{Name: "w"})
+			must(t, err)
+		})
+		w.wantHold(w.ask("a", func(q *watch.HoldRequest) {
+			q.NoWait = false
+			q.Done = []fs.InvocationID{good.Events[0].ID, good.Events[0].ID, id}
+		}), "a: /bad 0")
+		time.Sleep(time.Second) // until the retry has returned
+		if s := w.stats("watch:w"); s.Done != 1 || s.Failed != 2 || s.Dead != 0 {
+			t.Errorf("the counters are %+v", s)
+		}
+	})
+}
+
+func TestWatchLetterEndsWithItsCause(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		w := newDurableWatch(t)
+		w.write("/other", "x")
+		other := w.giveUp()
+		for range 2 { // the leader reads the letters once, and then keeps track
+			w.write("/f", "bad")
+			w.giveUp()
+			w.write("/f", "corrected")
+			corrected := w.ask("a", nil).Events[0].ID
+			w.ask("a", func(q *watch.HoldRequest) { q.Done = []fs.InvocationID{corrected} })
+			if dead := w.letters(); len(dead) != 1 || dead[0].ID != other {
+				t.Fatalf("after a corrected file, the dead letters are %+v", dead)
+			}
+		}
+
+		w.ask("a", func(q *watch.HoldRequest) { q.Name, q.Take = "second", true })
+		_, err := w.leader.Requeue(t.Context(), watch.RequeueRequest{Name: "second", IDs: []fs.InvocationID{other}, Drop: true})
+		if fs.KindOf(err) != fs.KindNotFound {
+			t.Errorf("dropping the letter of another watch: %v", err)
+		}
+
+		_, err = w.leader.Next(t.Context(), watch.WatchRequest{Name: "w", Forget: true})
+		must(t, err)
+		w.wantHold(w.ask("b", nil), ":")
+		if dead := w.letters(); len(dead) != 0 {
+			t.Errorf("a removed watch has left %+v", dead)
+		}
+	})
+}
