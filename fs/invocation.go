@@ -1,5 +1,7 @@
 package fs
 
+import "strings"
+
 // An Invocation is one event in the queue of one trigger. The Tx that makes a change queues the
 // invocation, and Ack or Requeue.Drop removes it. In between, it is in one of these states:
 //
@@ -89,3 +91,39 @@ func (i *Invocation) Retried() bool { return !i.Dead && i.Attempt == 0 && i.HasF
 
 // Held reports whether the invocation is the dead letter of a file whose writer has broken off.
 func (i *Invocation) Held() bool { return i.Dead && i.Stage() == StageHeld }
+
+// Up to release 0.9.0, the beginning of Invocation.Error was all that told an invocation's Stage.
+// Stored invocations still have these prefixes, so they must not change.
+const (
+	FailedForGood       = "it has failed for good: " // begins the error with StageGivenUp
+	ChangedBetweenSteps = "changed between steps: "  // begins the error with StageInterrupted
+	heldPrefix          = "unfinished: "
+)
+
+// ErrorPrefix returns the words with which the error of an invocation at the stage must begin.
+func (s Stage) ErrorPrefix() string {
+	switch s {
+	case StageHeld:
+		return heldPrefix
+	case StageInterrupted:
+		return ChangedBetweenSteps
+	case StageGivenUp:
+		return FailedForGood
+	}
+	return ""
+}
+
+// stageOfOlderRecord derives the stage of an invocation that has none stored from its error.
+// Nothing else may decide by that text.
+func stageOfOlderRecord(text string) Stage {
+	if text == "" {
+		return StageNone
+	}
+
+	for _, s := range [...]Stage{StageHeld, StageInterrupted, StageGivenUp} {
+		if strings.HasPrefix(text, s.ErrorPrefix()) {
+			return s
+		}
+	}
+	return StageFailed
+}

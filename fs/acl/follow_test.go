@@ -4,39 +4,24 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/wakefs/wakefs/fs"
 )
 
 func TestFollowGivesNobodyAccess(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := drawSealCase(t, []uint16{0, 2, 4, 5, 6, 7})
 		_, now := drawSealedInode(t, []uint16{0, 1, 5, 7})
-		followed := c.list.Follow(c.gate, now)
+		self := NewBarrier(&fs.Attr{UID: noID, GID: noID - 1}, c.list)
+		barrier := self.Following(c.gate, now)
 		if rapid.Bool().Draw(t, "within") {
-			followed = c.list.Within(&c.dir, c.gate, now)
+			dir := NewBarrier(&c.dir, c.gate)
+			dir.Default = now
+			barrier = self.Within(dir)
 		}
+		followed := Confine(self, []Barrier{barrier}, nil, nil).List
 		if err := followed.check(); err != nil || c.grantsMore(followed, c.list) {
 			t.Fatalf("%v became %v: %v", c.list, followed, err)
-		}
-	})
-}
-
-func TestWithoutNewcomersGivesNobodyAccess(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		c := drawSealCase(t, []uint16{0, 2, 4, 5, 6, 7})
-		_, now := drawSealedInode(t, []uint16{0, 1, 5, 7})
-		closed := c.list.WithoutNewcomers(c.gate, now)
-		if err := closed.check(); err != nil || c.grantsMore(closed, c.list) {
-			t.Fatalf("%v became %v: %v", c.list, closed, err)
-		}
-	})
-}
-
-func TestMayGrantMore(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		c := drawSealCase(t, []uint16{0, 4, 6})
-		_, other := drawSealedInode(t, []uint16{0, 4, 6})
-		if c.list.MayGrantMore(c.list) || c.grantsMore(c.list, other) && !c.list.MayGrantMore(other) {
-			t.Fatalf("%v is misjudged beside %v or itself", c.list, other)
 		}
 	})
 }

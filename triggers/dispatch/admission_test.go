@@ -81,7 +81,7 @@ func (s *stage) wantReasons(want ...string) {
 	s.t.Helper()
 	var got []string
 	for _, inv := range s.waiting() {
-		got = append(got, s.d.Reason(&inv))
+		got = append(got, s.d.WaitsOf(&inv)[0].Text())
 	}
 	if !slices.Equal(got, want) {
 		s.t.Errorf("the events wait because %q, want %q", got, want)

@@ -34,7 +34,7 @@ func TestConcurrencyOnThreeNodes(t *testing.T) {
 				if n := len(s.runs("slow")); n != tt.running {
 					t.Errorf("%d calls run, want %d", n, tt.running)
 				}
-				if got := s.d.Throttled("slow"); !strings.HasPrefix(got, tt.throttled) || (got == "") != (tt.throttled == "") {
+				if got := s.throttleText("slow"); !strings.HasPrefix(got, tt.throttled) || (got == "") != (tt.throttled == "") {
 					t.Errorf("the reason is %q, want %q", got, tt.throttled)
 				}
 
@@ -71,7 +71,7 @@ func TestLongCallsThatShareFileUseNoAttempt(t *testing.T) {
 		saysWhy := false
 		for range 3600 {
 			time.Sleep(time.Second)
-			saysWhy = saysWhy || strings.Contains(s.d.Throttled("f"), "one at a time")
+			saysWhy = saysWhy || strings.Contains(s.throttleText("f"), "one at a time")
 		}
 		if !saysWhy {
 			t.Error("nothing has said why the files wait")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -26,7 +27,7 @@ func TestCallsGoWhereTheirNeedsAreMet(t *testing.T) {
 			s.arrive("f", 2)
 			time.Sleep(5 * time.Second)
 			s.wantStats("f", 0, 0, 0, 2)
-			if why := s.d.Unrunnable("f"); !strings.Contains(why, tt.reason) {
+			if why := s.waitFor("f", wait.Grant).Detail; !strings.Contains(why, tt.reason) {
 				t.Errorf("the events wait because %s; want %s", why, tt.reason)
 			}
 			s.install("c", "sh", tt.grant)

@@ -61,7 +61,8 @@ func TestRetryAfterUsesNoAttempt(t *testing.T) {
 	hereAndElsewhere(t, play, func(t *testing.T, s *stage, _ string) {
 		s.arrive("f", 1)
 		time.Sleep(10 * time.Second)
-		until, reason := s.d.Postponed(s.waiting()[0].ID)
+		w := s.d.WaitsOf(&s.waiting()[0])[0]
+		until, reason := w.Until, w.Text()
 		if time.Until(until).Round(time.Second) != 20*time.Second || reason != "not ready" {
 			t.Errorf("postponed for %v: %q", time.Until(until), reason)
 		}

@@ -50,13 +50,13 @@ func TestMateComesLate(t *testing.T) {
 
 		// The mate has arrived, so this is a new event.
 		const unfinished = `it waits until "/in/x.b" is written again, which is unfinished: cp was killed`
-		if reason, waited := s.d.LongestWait("f"); reason != unfinished || waited.Round(time.Second) != 20*time.Second {
+		if reason, waited := s.longestWait("f"); reason != unfinished || waited.Round(time.Second) != 20*time.Second {
 			t.Errorf("it has waited for %v: %s", waited, reason)
 		}
 
 		s.open("/in/x.b").add("2").close()
 		s.wantCollected("a12")
-		if reason, _ := s.d.LongestWait("f"); len(s.runs("f")) != 1 || reason != "" {
+		if reason, _ := s.longestWait("f"); len(s.runs("f")) != 1 || reason != "" {
 			t.Errorf("after %d runs: %q", len(s.runs("f")), reason)
 		}
 	})

@@ -9,24 +9,41 @@ import (
 	"github.com/wakefs/wakefs/triggers/run"
 )
 
-// Options configure a Dispatcher. triggers.Options documents the fields and their defaults.
+// Options configure a Dispatcher. A field is required unless its comment gives a default.
 type Options struct {
 	run.Options // of its own Runner
 
 	Output *calllog.Log
-	Log    *slog.Logger
-	Feed   fs.Meta
-	Meter  Meter // nil: nothing is counted
+	Log    *slog.Logger // nil: discard
+	// Feed is a session that changes no files of users. Its change feed ends the waits for files.
+	// The default is Meta, whose feed omits what functions do on this node.
+	Feed fs.Meta
+	// Meter counts the calls, and learns which folders functions ask about. nil: nothing is counted.
+	Meter Meter
 
-	Idle, Quiet  func() float64
-	Busy         func() bool
+	// Idle returns the fraction of the node's CPU, 0 to 1, that is unused. It drives //wake:idle.
+	// One goroutine calls it, at most a few times a second. nil: always 1.
+	Idle func() float64
+	// Quiet returns the fraction of the recent time, 0 to 1, without requests of users. It counts
+	// like Idle, but on every node: they share the leader and the disks. It must be safe for
+	// concurrent use. nil: always 1.
+	Quiet func() float64
+	// Busy reports whether a user has just made a request. Passes and steps then slow down. It must
+	// be fast, and safe for concurrent use. nil: never.
+	Busy func() bool
+	// MetadataFull reports whether the leader refuses Txs that need space. nil: never.
 	MetadataFull func() bool
-	Window       int
-	OwnerLimits  []fs.Limit
-	OwnerBudget  fs.Budget
+	// Window is how many of a function's events are in memory and ready to run. The default is 512.
+	Window int
+	// OwnerLimits are cluster-wide rate limits on the functions of each owner except root.
+	OwnerLimits []fs.Limit
+	// OwnerBudget caps the budget of each call of every owner except root. A zero field caps
+	// nothing.
+	OwnerBudget fs.Budget
 
-	ID, Name string
-	Near     func(ctx context.Context, call []fs.Invocation) map[string]int64
+	ID, Name string // of this node, for log entries; empty outside a cluster
+	// Near returns how many bytes of a call's files each node stores, by node ID. nil: unknown.
+	Near func(ctx context.Context, call []fs.Invocation) map[string]int64
 }
 
 func (o *Options) setDefaults() {

@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -279,7 +280,7 @@ func TestCallsGoToNodesWithTheirPrograms(t *testing.T) {
 	onStage(t, byName, func(t *testing.T, s *stage) {
 		why := func(want string) {
 			t.Helper()
-			if got := s.d.Unrunnable("video"); !strings.Contains(got, want) || want == "" && got != "" {
+			if got := s.waitFor("video", wait.Grant).Detail; !strings.Contains(got, want) || want == "" && got != "" {
 				t.Errorf("%q, want %q", got, want)
 			}
 		}
@@ -346,7 +347,7 @@ func TestEventsWaitForABrokenSandbox(t *testing.T) {
 		s.arrive("video", 1)
 		time.Sleep(time.Minute)
 		s.wantStats("video", 0, 0, 0, 1)
-		if why := s.d.Unrunnable("video"); !strings.HasSuffix(why, "AppArmor denies it") {
+		if why := s.waitFor("video", wait.Grant).Detail; !strings.HasSuffix(why, "AppArmor denies it") {
 			t.Errorf("the reason is %q", why)
 		}
 	})
@@ -358,7 +359,7 @@ func TestReasonNamesTheNodeThatCannotUseItsGrant(t *testing.T) {
 		why := func(want string) {
 			t.Helper()
 			time.Sleep(3 * time.Second)
-			if got := s.d.Unrunnable("copy"); !strings.HasPrefix(got, want) {
+			if got := s.waitFor("copy", wait.Grant).Detail; !strings.HasPrefix(got, want) {
 				t.Errorf("%q, want %q", got, want)
 			}
 		}

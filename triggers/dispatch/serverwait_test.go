@@ -78,11 +78,11 @@ func TestCallsWaitForTheirServer(t *testing.T) {
 				time.Sleep(time.Hour)
 
 				s.wantStats("f", 0, 0, 0, 3)
-				cause, since := s.d.ServerWait("f")
+				cause, since := s.outage("f")
 				if cause != server.address+" is unreachable: connection refused" || since.Sub(began).Abs() > time.Second {
 					t.Errorf("on %s, it waits since %v, because %q", node, since.Sub(began), cause)
 				}
-				if waited := s.d.PostponedFor("f"); (time.Since(began) - waited).Abs() > time.Second {
+				if _, waited := s.longestWait("f"); (time.Since(began) - waited).Abs() > time.Second {
 					t.Errorf("on %s, it has put off an event for %v", node, waited)
 				}
 				results, _ := s.results()
@@ -102,7 +102,8 @@ func TestCallsWaitForTheirServer(t *testing.T) {
 				}
 				time.Sleep(3 * time.Second)
 				s.wantStats("f", 3, 0, 0, 0)
-				if cause, _ := s.d.ServerWait("f"); cause != "" || s.d.PostponedFor("f") > 0 {
+				_, waited := s.longestWait("f")
+				if cause, _ := s.outage("f"); cause != "" || waited > 0 {
 					t.Errorf("on %s, it still waits, because %q", node, cause)
 				}
 			})
@@ -156,7 +157,7 @@ func TestWhichFailuresWaitForServer(t *testing.T) {
 				time.Sleep(time.Minute)
 				dead := min(tt.failed, 1)
 				s.wantStats("f", 0, tt.failed, dead, 1-dead)
-				if cause, _ := s.d.ServerWait("f"); (cause == "") != (dead == 1) {
+				if cause, _ := s.outage("f"); (cause == "") != (dead == 1) {
 					t.Errorf("the cause of its wait is %q", cause)
 				}
 			}, tt.directive)

@@ -60,7 +60,7 @@ func TestThrottleNamesFileAndRemedy(t *testing.T) {
 				last := ""
 				for range 3600 {
 					time.Sleep(time.Second)
-					if text := s.d.Throttled("f"); text != "" {
+					if text := s.throttleText("f"); text != "" {
 						last = text
 					}
 				}

@@ -9,7 +9,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -23,7 +24,7 @@ type Installer struct {
 	Cred fs.Cred
 	// Owner gets what root creates, unless the request or the folder has another owner.
 	Owner fs.Cred
-	// Check says why a script cannot go live; see triggers.Deployer.CheckAhead. It is not called
+	// Check says why a script cannot go live; see deploy.Deployer.CheckAhead. It is not called
 	// for a plan that has been reviewed.
 	Check func(context.Context, *script.Program) (refused, err error)
 	// Build returns the whole file of a build, of which a request has only the first line. It may be
@@ -145,7 +146,7 @@ func (in *Installer) find(v *view, q *Request, t *fs.Trigger) (*saved, error) {
 	if in.Cred.UID != 0 && in.Cred.UID != t.Owner.UID {
 		return nil, q.refuse("another user has a function of this name")
 	}
-	if triggers.IsMissing(t) && !triggers.HasScript(t) {
+	if registry.IsMissing(t) && !registry.HasScript(t) {
 		return in.findMissing(v, q, t)
 	}
 	main, attr, err := in.locate(v, t)
@@ -156,7 +157,7 @@ func (in *Installer) find(v *view, q *Request, t *fs.Trigger) (*saved, error) {
 	if err != nil {
 		return nil, err
 	}
-	if from, err := v.spec.GetXattr(v.ctx, attr.Ino, triggers.PublishedAttr); err == nil {
+	if from, err := v.spec.GetXattr(v.ctx, attr.Ino, deploy.PublishedAttr); err == nil {
 		return nil, q.refuse("its script is published from %s: change it there", from)
 	}
 	s := &saved{attr: attr, Present: Present{Owner: t.Owner.UID, Version: t.Version, Refused: t.Refused != ""}}
@@ -208,7 +209,7 @@ func (in *Installer) liveFiles(ctx context.Context, t *fs.Trigger) (map[string]s
 
 // locate returns the path and the attributes of a registered script. KindNotFound if it is gone.
 func (in *Installer) locate(v *view, t *fs.Trigger) (string, fs.Attr, error) {
-	if !triggers.HasScript(t) {
+	if !registry.HasScript(t) {
 		return "", fs.Attr{}, fs.KindNotFound
 	}
 	root, err := in.Meta.Path(v.ctx, v.root.Ino) // it differs from fs.ScriptDir if that is a link

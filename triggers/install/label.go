@@ -5,7 +5,8 @@ import (
 	"fmt"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
 )
 
 // What an apply must know even when files are missing is kept in notes: the label of each function,
@@ -16,8 +17,8 @@ func ownerNote(label string) string { return "apply/owner/" + label }
 
 // Label returns the label under which a function was applied, or "".
 func (in *Installer) Label(ctx context.Context, t *fs.Trigger) (string, error) {
-	if !triggers.HasScript(t) {
-		label, err := in.Meta.Note(ctx, triggers.LabelNote(t.Name))
+	if !registry.HasScript(t) {
+		label, err := in.Meta.Note(ctx, deploy.LabelNote(t.Name))
 		return string(label), err
 	}
 	o, err := in.Origin(ctx, t, nil)
@@ -49,7 +50,7 @@ func (w *writer) remember(q *Request) error {
 			return err
 		}
 	}
-	return w.note(triggers.LabelNote(q.Name), q.Lock.Label)
+	return w.note(deploy.LabelNote(q.Name), q.Lock.Label)
 }
 
 func (w *writer) note(name, value string) error {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/layout"
 )
 
@@ -102,7 +102,7 @@ func (in *Installer) checkAuthors(v *view, q *Request, old *saved) error {
 		if err != nil {
 			return err
 		}
-		refused, err := triggers.CheckAuthors(v.ctx, in.Meta, user, absolute(name), a)
+		refused, err := deploy.CheckAuthors(v.ctx, in.Meta, user, absolute(name), a)
 		if err != nil {
 			return at(name, err)
 		}

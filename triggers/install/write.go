@@ -11,7 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -344,7 +344,7 @@ func (w *writer) makeFolder(dir, home string) (fs.Attr, error) {
 // removeAll removes files of the script at main, and those of its folders that are empty then. Of a
 // script without a folder of its own it keeps the declared files, which others may declare too.
 func (v *view) removeAll(main string, paths []string) error {
-	ownsFolder := triggers.IsMain(absolute(main))
+	ownsFolder := deploy.IsMain(absolute(main))
 	for _, name := range paths {
 		stem := strings.TrimSuffix(main, ".go")
 		namesake := name == main || name == script.ParamsFile(stem) || name == script.BuildFile(stem)

@@ -21,19 +21,27 @@ type Pool interface {
 	Warm()
 }
 
-// Options configure a Runner. triggers.Options documents the fields and their defaults.
+// Options configure a Runner. A field is required unless its comment gives a default.
 type Options struct {
-	Meta    fs.Meta
-	Stripes *client.Stripes
+	Meta    fs.Meta         // a session for the calls alone
+	Stripes *client.Stripes // shared with the rest of the node
 	Pool    Pool
-	Clock   func() int64
+	Clock   func() int64 // ns since the Unix epoch
+	// Workers is the number of slots for calls on this node. The default is twice the CPUs, at
+	// least 4. The Pool should allow dispatch.MaxCalls(Workers) invocations.
 	Workers int
+	// Writing reports whether this node's mount has a file open for writing. Programs keep away
+	// from such a database. nil: never.
 	Writing func(fs.Ino) bool
 
-	Accounts  registry.Accounts
-	HTTP      *Outbound
-	Secrets   *Secrets
-	Runnable  func() []string
+	Accounts registry.Accounts // nil: no user has one
+	HTTP     *Outbound         // nil: functions cannot make requests
+	Secrets  *Secrets          // nil: no secrets
+	// Runnable returns the sorted names of the programs that functions can run on this node. The
+	// result changes when a program is installed or removed. nil: none.
+	Runnable func() []string
+	// Attention returns what needs a person, for the functions of root and of NodeUser. nil:
+	// nothing.
 	Attention func(context.Context) ([]wake.Problem, error)
 	NodeUser  uint32
 }

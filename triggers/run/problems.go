@@ -139,3 +139,14 @@ func (r *Runner) storeProblems(ctx context.Context, t *fs.Trigger, p *ownProblem
 	}
 	return lines, nil
 }
+
+// DismissDiscards ends the warning that a function's command discards its input, if it has one,
+// until the function is deployed again.
+func DismissDiscards(ctx context.Context, m fs.Meta, t *fs.Trigger, now int64) error {
+	return registry.ChangeProblems(ctx, m, t, now, func(list []registry.Problem) []registry.Problem {
+		for i := range list {
+			list[i].Dismissed = list[i].Name == worker.DiscardProblem
+		}
+		return list
+	})
+}

@@ -14,7 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/deploy"
 )
 
 // scriptOf makes a script of directives and a handler's body. It may use fmt and strings.
@@ -321,7 +322,7 @@ func TestOrderJourney(t *testing.T) {
 	n.expect("log", want)
 	var conflicts int
 	for line := range strings.Lines(n.ok("trigger", "logs", "append", "--json", "-n", "0")) {
-		var e triggers.Entry
+		var e calllog.Entry
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			t.Fatal(err)
 		}
@@ -356,7 +357,7 @@ func TestRefusedDirectives(t *testing.T) {
 				return fmt.Errorf("%+v", r)
 			}
 			b := make([]byte, 1<<16)
-			size, err := unix.Getxattr(n.path("triggers", name+".go"), triggers.RefusedAttr, b)
+			size, err := unix.Getxattr(n.path("triggers", name+".go"), deploy.RefusedAttr, b)
 			if err == nil && !strings.HasPrefix(string(b[:size]), tt.want) {
 				err = fmt.Errorf("its attribute is %q", b[:size])
 			}
@@ -365,7 +366,7 @@ func TestRefusedDirectives(t *testing.T) {
 	}
 	n.write("triggers/a.go", scriptOf("//wake:on arrive /x", one, "	return nil"))
 	n.eventually("the attribute is gone", func() error {
-		if _, err := unix.Getxattr(n.path("triggers/a.go"), triggers.RefusedAttr, nil); !errors.Is(err, unix.ENODATA) {
+		if _, err := unix.Getxattr(n.path("triggers/a.go"), deploy.RefusedAttr, nil); !errors.Is(err, unix.ENODATA) {
 			return fmt.Errorf("%v", err)
 		}
 		return nil

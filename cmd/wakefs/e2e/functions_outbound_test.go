@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // TestOutboundJourney posts arriving files, signed with a secret that must stay hidden. Requests
@@ -113,7 +113,7 @@ func TestOutboundJourney(t *testing.T) {
 
 	var shown string
 	for line := range strings.Lines(n.ok("trigger", "logs", "hook", "--json", "-n", "0")) {
-		var e triggers.Entry
+		var e calllog.Entry
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			t.Fatal(err)
 		}

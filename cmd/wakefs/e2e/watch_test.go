@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 // TestWatch follows file events from outside. A named watch must miss nothing while it is not
@@ -17,7 +17,7 @@ import (
 func TestWatch(t *testing.T) {
 	n := startNode(t)
 	rule := []string{"watch", "--name", "w", "--once", "--on", "arrive,remove,folder", "/in/**", "!/in/**/*.part"}
-	watch := func(flags ...string) []string { return append(slices.Clone(rule), flags...) }
+	watchArgs := func(flags ...string) []string { return append(slices.Clone(rule), flags...) }
 	if out := n.ok(rule...); out != "" {
 		t.Fatalf("a new watch printed %q", out)
 	}
@@ -44,15 +44,15 @@ func TestWatch(t *testing.T) {
 	n.stop()
 	n.start()
 
-	var first triggers.WatchEvent
-	if err := json.Unmarshal([]byte(n.ok(watch("--json", "-n", "1")...)), &first); err != nil || first.Type != "arrive" ||
+	var first watch.WatchEvent
+	if err := json.Unmarshal([]byte(n.ok(watchArgs("--json", "-n", "1")...)), &first); err != nil || first.Type != "arrive" ||
 		first.Size != 1 {
 		t.Fatalf("the first event: %+v, %v", first, err)
 	}
-	if _, errs, code := n.run(watch("--exec", "exit 3")...); code != exitFailed || !strings.Contains(errs, "exit status 3") {
+	if _, errs, code := n.run(watchArgs("--exec", "exit 3")...); code != exitFailed || !strings.Contains(errs, "exit status 3") {
 		t.Fatalf("a command that fails: exit %d, %s", code, errs)
 	}
-	got := strings.Fields(n.ok(watch("--exec",
+	got := strings.Fields(n.ok(watchArgs("--exec",
 		`echo "$WAKEFS_EVENT:$WAKEFS_PATH:$(cat "$WAKEFS_FILE" 2>/dev/null | wc -c)"`)...))
 	got = append(got, first.Type+":"+first.Path+":1")
 	slices.Sort(got)
@@ -78,25 +78,25 @@ func TestWatch(t *testing.T) {
 // during the next, and that a file which always fails does not block others.
 func TestWatchCommands(t *testing.T) {
 	n := startNode(t)
-	watch := func(flags ...string) []string {
+	watchArgs := func(flags ...string) []string {
 		return append([]string{"watch", "--name", "w", "--once", "--on", "arrive", "/in/*"}, flags...)
 	}
-	n.ok(watch()...)
+	n.ok(watchArgs()...)
 	if err := os.Mkdir(n.path("in"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"a", "bad", "c"} {
 		n.write("in/"+name, name)
 	}
-	if _, errs, code := n.run(watch("--exec", `[ "$WAKEFS_PATH" = /in/a ] || kill -9 $PPID`)...); code == exitOK {
+	if _, errs, code := n.run(watchArgs("--exec", `[ "$WAKEFS_PATH" = /in/a ] || kill -9 $PPID`)...); code == exitOK {
 		t.Fatalf("a watch that was killed ended with 0: %s", errs)
 	}
-	out, errs, code := n.run(watch("--attempts", "2", "--exec", `echo "$WAKEFS_PATH"; [ "$WAKEFS_PATH" != /in/bad ]`)...)
+	out, errs, code := n.run(watchArgs("--attempts", "2", "--exec", `echo "$WAKEFS_PATH"; [ "$WAKEFS_PATH" != /in/bad ]`)...)
 	if code != exitOK || out != "/in/bad\n/in/bad\n/in/c\n" ||
 		!strings.Contains(errs, "after 2 attempts the event is skipped") {
 		t.Errorf("exit %d, %q, %q", code, out, errs)
 	}
-	if out := n.ok(watch()...); out != "" {
+	if out := n.ok(watchArgs()...); out != "" {
 		t.Errorf("delivered again: %q", out)
 	}
 	n.stop()

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -73,7 +73,7 @@ type (
 		Call   *Entry        `json:"call,omitempty"`
 		Asleep bool          `json:"asleep,omitempty"` // no rule matches Path
 		// Files has what the call would have written. A node of an earlier release leaves it out.
-		Files []triggers.PreviewFile `json:"files,omitempty"`
+		Files []calllog.PreviewFile `json:"files,omitempty"`
 	}
 )
 

@@ -11,9 +11,14 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/trust"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
+	"github.com/wakefs/wakefs/triggers/dispatch"
+	"github.com/wakefs/wakefs/triggers/dispatch/passes"
+	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 // The requests and responses. Each comment names the call that uses the type.
@@ -138,9 +143,9 @@ type (
 		// their files, under this leader.
 		Unselected uint64 `json:"unselected,omitempty"`
 		// Passes are its passes over files that have not ended, oldest first.
-		Passes []triggers.PassProgress `json:"passes,omitempty"`
+		Passes []passes.Progress `json:"passes,omitempty"`
 		// Stepping lists the oldest ten events whose calls have asked for a further step.
-		Stepping []triggers.Stepping `json:"stepping,omitempty"`
+		Stepping []dispatch.Stepping `json:"stepping,omitempty"`
 		// Unfinished counts the dead letters, of the oldest 1,000, whose files' writers broke off.
 		Unfinished uint64 `json:"unfinished,omitempty"`
 		// Strays has the first files that were probably meant for it, and have not woken it.
@@ -149,7 +154,7 @@ type (
 		// Attention has the function's entries of Status.Attention. A leader of release 0.9.0 omits it.
 		Attention []Problem `json:"attention,omitempty"`
 		// Problems are those for which it has said that it needs a person, oldest first.
-		Problems []triggers.Problem `json:"problems,omitempty"`
+		Problems []registry.Problem `json:"problems,omitempty"`
 		// Recall is set while its live version is one of a sample that can lose data.
 		Recall *Recall `json:"recall,omitempty"`
 		// Missing says that its script has gone, and none has been accepted since. Its events wait.
@@ -170,7 +175,7 @@ type (
 		// Throttled says why its events wait although a worker is idle.
 		Throttled string `json:"throttled,omitempty"`
 		// WaitsFor has all of these reasons as values, most urgent first; see AllWaits.
-		WaitsFor []triggers.Wait `json:"waits_for,omitempty"`
+		WaitsFor []wait.Wait `json:"waits_for,omitempty"`
 		// Pace covers the time since this node started. It is absent if the function was not
 		// called.
 		Pace *Pace `json:"pace,omitempty"`
@@ -263,7 +268,7 @@ type (
 		Rights    []install.Line  `json:"rights,omitempty"`    // what it may do, as in a review
 		Installed *install.Origin `json:"installed,omitempty"` // nil if it has no lock
 
-		ImageOnNodes []triggers.ImageOnNode `json:"image_on_nodes,omitempty"` // nil if it has no image
+		ImageOnNodes []dispatch.ImageOnNode `json:"image_on_nodes,omitempty"` // nil if it has no image
 	}
 )
 
@@ -438,8 +443,8 @@ type RunReport struct {
 
 // WatchAnswer is the response to "watch".
 type WatchAnswer struct {
-	Mount  string                `json:"mount,omitempty"`
-	Events []triggers.WatchEvent `json:"events"`
+	Mount  string             `json:"mount,omitempty"`
+	Events []watch.WatchEvent `json:"events"`
 	// the bytes of Mount, if they are not UTF-8
 	RawMount []byte `json:"mount_base64,omitempty"`
 }
@@ -451,8 +456,8 @@ type Watch struct {
 	Waiting uint64    `json:"waiting"`            // events that no program has acknowledged
 	Oldest  time.Time `json:"oldest_at,omitzero"` // the time of the first of them
 
-	Dead   uint64               `json:"dead"`            // events that it has given up on
-	Holder triggers.WatchHolder `json:"holder,omitzero"` // the process that gets its events
+	Dead   uint64       `json:"dead"`            // events that it has given up on
+	Holder watch.Holder `json:"holder,omitzero"` // the process that gets its events
 }
 
 // Damaged reports whether the check found damage that it did not repair.
@@ -462,7 +467,7 @@ func (r *CheckReport) Damaged() bool {
 
 // Trial describes one call of a script that was run without a node.
 type Trial struct {
-	triggers.Entry
+	calllog.Entry
 	Files []TrialFile `json:"files"`
 	// why the event would not have woken the script; empty if it would
 	Asleep string `json:"-"`

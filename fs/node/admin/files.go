@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 )
 
 // The calls about what has become of files. A leader of release 0.8.0 has none of them, and fails
@@ -82,7 +82,7 @@ type Outcome struct {
 	// Late is a file that has come after the call for this marker.
 	Late string `json:"late,omitempty"`
 	// Wait says why its event is not running. Only a request for one name sets it.
-	Wait triggers.WaitReason `json:"wait,omitzero"`
+	Wait wait.Reason `json:"wait,omitzero"`
 
 	// These are only for FolderRequest.Related.
 	Head bool `json:"head,omitempty"` // the name is that of another part of this unit

@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/dispatch/wait"
+	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 // The output of --json is a stable interface. Keys are in snake case and end in their unit
@@ -58,12 +60,12 @@ func (d Disk) MarshalJSON() ([]byte, error) {
 }
 
 // Pace holds a function's statistics on this node.
-type Pace struct{ triggers.Pace }
+type Pace struct{ calllog.Pace }
 
 // MarshalJSON implements json.Marshaler.
 func (p Pace) MarshalJSON() ([]byte, error) {
 	type used struct {
-		triggers.Used
+		calllog.Used
 		CPU     float64 `json:"cpu_seconds"`
 		Wall    float64 `json:"wall_seconds"`
 		Wake    float64 `json:"wake_seconds"`
@@ -72,7 +74,7 @@ func (p Pace) MarshalJSON() ([]byte, error) {
 	}
 	u := &p.Used
 	return json.Marshal(struct {
-		triggers.Pace
+		calllog.Pace
 		Used   used    `json:"used"`
 		Rate   float64 `json:"calls_per_second"`
 		P50    float64 `json:"p50_seconds"`
@@ -136,7 +138,7 @@ type Invocation struct {
 	// have control characters. A leader of release 0.6.0 sends none.
 	Reason string `json:"reason,omitempty"`
 	// Wait is Reason as a value; see Why.
-	Wait triggers.Wait `json:"wait,omitzero"`
+	Wait wait.Wait `json:"wait,omitzero"`
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -146,30 +148,30 @@ func (i Invocation) MarshalJSON() ([]byte, error) {
 		retry = time.Unix(0, i.RetryAt)
 	}
 	return json.Marshal(struct {
-		triggers.WatchEvent
-		Trigger   string        `json:"trigger"`
-		Attempts  uint32        `json:"attempts"` // failed attempts
-		Error     string        `json:"error,omitempty"`
-		Stage     fs.Stage      `json:"stage,omitempty"`
-		Dead      bool          `json:"dead"`
-		Retry     time.Time     `json:"retry_at,omitzero"`
-		Since     time.Time     `json:"running_since,omitzero"`
-		Node      string        `json:"node,omitempty"`
-		Output    string        `json:"last_output,omitempty"`
-		Postponed string        `json:"postponed,omitempty"`
-		Open      bool          `json:"open_for_writing,omitempty"`
-		Reason    string        `json:"reason,omitempty"`
-		Wait      triggers.Wait `json:"wait,omitzero"`
+		watch.WatchEvent
+		Trigger   string    `json:"trigger"`
+		Attempts  uint32    `json:"attempts"` // failed attempts
+		Error     string    `json:"error,omitempty"`
+		Stage     fs.Stage  `json:"stage,omitempty"`
+		Dead      bool      `json:"dead"`
+		Retry     time.Time `json:"retry_at,omitzero"`
+		Since     time.Time `json:"running_since,omitzero"`
+		Node      string    `json:"node,omitempty"`
+		Output    string    `json:"last_output,omitempty"`
+		Postponed string    `json:"postponed,omitempty"`
+		Open      bool      `json:"open_for_writing,omitempty"`
+		Reason    string    `json:"reason,omitempty"`
+		Wait      wait.Wait `json:"wait,omitzero"`
 		fs.Invocation
 	}{
-		triggers.EventOf(&i.Invocation), i.Trigger, i.Attempt, i.Error, i.Stage(), i.Dead, retry, i.Since, i.Node,
+		watch.EventOf(&i.Invocation), i.Trigger, i.Attempt, i.Error, i.Stage(), i.Dead, retry, i.Since, i.Node,
 		i.Output, i.Postponed, i.Open, i.Reason, i.Wait, i.Invocation,
 	})
 }
 
 // Entry is an entry of the function log.
 type Entry struct {
-	triggers.Entry
+	calllog.Entry
 	// CallChanges has every path that the call changed. Only `function show INVOCATION` sets it.
 	CallChanges *CallChanges `json:"-"`
 }
@@ -183,7 +185,7 @@ func (e Entry) MarshalJSON() ([]byte, error) {
 }
 
 type entry struct {
-	triggers.Entry
+	calllog.Entry
 	Wall    float64        `json:"wall_seconds"`
 	CPU     float64        `json:"cpu_seconds"`
 	Latency float64        `json:"latency_seconds"`
@@ -198,18 +200,18 @@ type entry struct {
 }
 
 type httpCall struct {
-	triggers.HTTPCall
+	calllog.HTTPCall
 	Sent     int     `json:"sent_bytes"`
 	Received int     `json:"received_bytes"`
 	Took     float64 `json:"took_seconds"`
 }
 
 type tcpCall struct {
-	triggers.TCPCall
+	calllog.TCPCall
 	Took float64 `json:"took_seconds"`
 }
 
-func newEntry(e *triggers.Entry) entry {
+func newEntry(e *calllog.Entry) entry {
 	out := entry{
 		*e, e.Wall.Seconds(), e.CPU.Seconds(), e.Latency.Seconds(), e.Memory, e.Read, e.Written, e.Batch, e.Chain, nil,
 		nil, e.Effects,

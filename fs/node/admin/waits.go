@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 )
 
 // This file is the one place that turns waits into the keys of release 0.7.0, and those keys back
@@ -13,8 +13,8 @@ import (
 // Unfinished reports whether the event is a dead letter because the writer of its file broke off.
 func (i Invocation) Unfinished() bool { return i.Held() }
 
-// SetWaits records the result of triggers.Dispatcher.WaitsOf.
-func (i *Invocation) SetWaits(list []triggers.Wait) {
+// SetWaits records the result of dispatch.Dispatcher.WaitsOf.
+func (i *Invocation) SetWaits(list []wait.Wait) {
 	i.Wait = list[0]
 	i.Reason = i.Wait.Text()
 
@@ -28,30 +28,30 @@ func (i *Invocation) SetWaits(list []triggers.Wait) {
 
 // Why returns why the event is not running, under a leader of any release. unrunnable is
 // Function.Unrunnable of its function.
-func (i *Invocation) Why(unrunnable string) triggers.WaitReason {
+func (i *Invocation) Why(unrunnable string) wait.Reason {
 	switch {
 	case i.Wait.Cause != "":
 		return i.Wait.Reason
 	case unrunnable != "" && i.Reason == unrunnable:
-		return triggers.WaitReason{Cause: triggers.WaitGrant, Detail: unrunnable}
+		return wait.Reason{Cause: wait.Grant, Detail: unrunnable}
 	}
-	return triggers.WaitFromOlderNode(i.Reason)
+	return wait.FromOlderNode(i.Reason)
 }
 
-// SetWaits records the result of triggers.Dispatcher.Waits. now is by the leader's clock.
-func (f *Function) SetWaits(list []triggers.Wait, now time.Time) {
+// SetWaits records the result of dispatch.Dispatcher.Waits. now is by the leader's clock.
+func (f *Function) SetWaits(list []wait.Wait, now time.Time) {
 	f.WaitsFor = list
 	for _, w := range list {
 		switch w.Cause {
-		case triggers.WaitDisabled, triggers.WaitNoScript: // State and Missing say so
-		case triggers.WaitGrant:
+		case wait.Disabled, wait.NoScript: // State and Missing say so
+		case wait.Grant:
 			f.Unrunnable = w.Detail
-		case triggers.WaitOutage:
+		case wait.Outage:
 			f.Outage = w.Detail
 			f.OutageSince = w.Since
-		case triggers.WaitRateLimit:
+		case wait.RateLimit:
 			f.LimitedUntil = w.Until
-		case triggers.WaitOrder, triggers.WaitConcurrency, triggers.WaitSameFiles:
+		case wait.Order, wait.Concurrency, wait.SameFiles:
 			f.Throttled = w.Throttle()
 		default:
 			f.Waits = w.Text()
@@ -62,40 +62,40 @@ func (f *Function) SetWaits(list []triggers.Wait, now time.Time) {
 
 // AllWaits returns why its events wait, most urgent first. Under a leader of release 0.7.0 or
 // earlier, it leaves out the limits, and most times.
-func (f *Function) AllWaits() (list []triggers.Wait) {
+func (f *Function) AllWaits() (list []wait.Wait) {
 	if len(f.WaitsFor) > 0 {
 		return f.WaitsFor
 	}
 
-	add := func(applies bool, r triggers.WaitReason) {
+	add := func(applies bool, r wait.Reason) {
 		if applies {
-			list = append(list, triggers.Wait{Reason: r})
+			list = append(list, wait.Wait{Reason: r})
 		}
 	}
-	add(f.State == StateDisabled, triggers.WaitReason{Cause: triggers.WaitDisabled})
-	add(f.Missing, triggers.WaitReason{Cause: triggers.WaitNoScript})
-	add(f.Unrunnable != "", triggers.WaitReason{Cause: triggers.WaitGrant, Detail: f.Unrunnable})
-	add(f.Outage != "", triggers.WaitReason{Cause: triggers.WaitOutage, Detail: f.Outage})
-	add(f.Waits != "", triggers.WaitFromOlderNode(f.Waits))
+	add(f.State == StateDisabled, wait.Reason{Cause: wait.Disabled})
+	add(f.Missing, wait.Reason{Cause: wait.NoScript})
+	add(f.Unrunnable != "", wait.Reason{Cause: wait.Grant, Detail: f.Unrunnable})
+	add(f.Outage != "", wait.Reason{Cause: wait.Outage, Detail: f.Outage})
+	add(f.Waits != "", wait.FromOlderNode(f.Waits))
 	return list
 }
 
 // FirstWait returns the most urgent of AllWaits, or zero.
-func (f *Function) FirstWait() triggers.Wait {
+func (f *Function) FirstWait() wait.Wait {
 	if list := f.AllWaits(); len(list) > 0 {
 		return list[0]
 	}
-	return triggers.Wait{}
+	return wait.Wait{}
 }
 
 // WaitsForFile reports whether its longest wait is for a file to arrive or to become whole. Waits
 // then has the path, and no text of the function's.
 func (f *Function) WaitsForFile() bool {
-	return slices.ContainsFunc(f.AllWaits(), func(w triggers.Wait) bool { return w.Cause.OfFile() })
+	return slices.ContainsFunc(f.AllWaits(), func(w wait.Wait) bool { return w.Cause.OfFile() })
 }
 
 // WaitsForLock reports whether its longest wait is for a file that one of its programs wants to
 // write, and that is locked on a mount. Waits then has the path.
 func (f *Function) WaitsForLock() bool {
-	return triggers.FindWait(f.AllWaits(), triggers.WaitLock).Cause != ""
+	return wait.Find(f.AllWaits(), wait.Lock).Cause != ""
 }

@@ -37,6 +37,12 @@ func Problems(ctx context.Context, m fs.Meta, t *fs.Trigger) ([]Problem, error) 
 	return decodeProblems(stored, t), err
 }
 
+// OpenProblems returns the problems of a function that no person has dismissed, oldest first.
+func OpenProblems(ctx context.Context, m fs.Meta, t *fs.Trigger) ([]Problem, error) {
+	list, err := Problems(ctx, m, t)
+	return slices.DeleteFunc(list, func(p Problem) bool { return p.Dismissed }), err
+}
+
 func decodeProblems(stored []byte, t *fs.Trigger) []Problem {
 	var note problemsNote
 	if len(stored) == 0 || json.Unmarshal(stored, &note) != nil { // the next change replaces it

@@ -41,7 +41,7 @@ type Scope struct {
 	outages *outages
 }
 
-// A Record describes one request of a function. It has the fields of triggers.HTTPCall.
+// A Record describes one request of a function. It has the fields of calllog.HTTPCall.
 type Record struct {
 	Method   string
 	URL      string // without the query

@@ -34,7 +34,7 @@ func (o *Outbound) storeWithTCP(list allowlist, destinations []string) error {
 // Destinations returns where functions may connect, in canonical form.
 func (o *Outbound) Destinations() []string { return o.allowed().tcp }
 
-// A Connection describes one TCP connection of a function. It has the fields of triggers.TCPCall.
+// A Connection describes one TCP connection of a function. It has the fields of calllog.TCPCall.
 type Connection struct {
 	Address        string
 	Sent, Received int64 // bytes

@@ -15,7 +15,7 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/wrap"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/dispatch"
 	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -118,8 +118,8 @@ func awaitImage(ctx context.Context, out io.Writer, name string) (canRun bool, e
 		}
 
 		nodes := d.ImageOnNodes
-		canRun = len(nodes) == 0 || slices.ContainsFunc(nodes, func(i triggers.ImageOnNode) bool { return i.Ready })
-		unpacking := slices.IndexFunc(nodes, triggers.ImageOnNode.IsUnpacking)
+		canRun = len(nodes) == 0 || slices.ContainsFunc(nodes, func(i dispatch.ImageOnNode) bool { return i.Ready })
+		unpacking := slices.IndexFunc(nodes, dispatch.ImageOnNode.IsUnpacking)
 		if canRun || unpacking < 0 {
 			shown.clear()
 			printImageOnNodes(out, nodes)
@@ -147,7 +147,7 @@ func hasImage(q *install.Request) bool {
 	return spec != nil && spec.Image != nil
 }
 
-func printImageOnNodes(out io.Writer, nodes []triggers.ImageOnNode) {
+func printImageOnNodes(out io.Writer, nodes []dispatch.ImageOnNode) {
 	for _, i := range nodes {
 		fmt.Fprintln(out, readable(i.Text()))
 	}

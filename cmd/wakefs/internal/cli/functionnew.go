@@ -15,10 +15,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/wrap"
-	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/build"
 	"github.com/wakefs/wakefs/triggers/examples"
 	"github.com/wakefs/wakefs/triggers/layout"
+	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -232,7 +232,7 @@ func printNextSteps(out io.Writer, name string, files map[string]string) {
 	fmt.Fprintf(out, "try it:      wakefs function test %s.go --file SAMPLE\n", name)
 	fmt.Fprintf(out, "test it:     %s\n", howToTest(name, written))
 	fmt.Fprintf(out, "deploy it:   cp %s MOUNT/triggers/\n", deployed)
-	if spec, err := specOfNew(name, files); err == nil && triggers.UpFlags(spec) != "" {
+	if spec, err := specOfNew(name, files); err == nil && run.UpFlags(spec) != "" {
 		fmt.Fprintf(out, "allow it:    wakefs function allow %s    # on a node\n", name)
 	}
 }

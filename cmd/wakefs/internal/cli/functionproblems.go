@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // printOwnProblems prints the problems for which a function has said that it needs a person.
 func printOwnProblems(out io.Writer, f *admin.Function) {
 	for _, p := range f.Problems {
-		text := triggers.AppendPrintable(nil, []byte(strings.ReplaceAll(p.Text, "\n", "\n  ")))
+		text := calllog.AppendPrintable(nil, []byte(strings.ReplaceAll(p.Text, "\n", "\n  ")))
 		fmt.Fprintf(out, "\n%s has needed a person for its problem %q since %s:\n  %s\n",
 			readable(f.Name), p.Name, p.Since.Local().Format(time.DateTime), text)
 	}

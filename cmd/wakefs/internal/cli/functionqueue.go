@@ -16,7 +16,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
+	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 )
 
 func newTriggerWaiting() *cobra.Command {
@@ -116,9 +117,9 @@ func reportObstacles(ctx context.Context, out io.Writer, name string) {
 			awaited := (name == "" || f.Name == name) && f.State == admin.StateLive && f.Backlog > 0
 			w, text := f.FirstWait(), ""
 			switch {
-			case w.Cause == triggers.WaitGrant:
+			case w.Cause == wait.Grant:
 				text = unrunnableText(f.Name, w.Text())
-			case w.Cause == triggers.WaitOutage:
+			case w.Cause == wait.Outage:
 				text = outageText(&f)
 			case w.Cause.OfFile() && f.Postponed >= obstaclesEvery.Seconds():
 				text = fmt.Sprintf("An event of %s is held back: %s.", readable(f.Name), readable(w.Text()))
@@ -275,7 +276,7 @@ func printDeadHelp(out io.Writer, list []admin.Invocation, functions []admin.Fun
 		fmt.Fprintln(out, "To take an unfinished file as it is, add its number to the retry.")
 	}
 	for _, name := range gone {
-		if watch, ok := triggers.NamedWatch(&fs.Trigger{Name: name}); ok {
+		if watch, ok := registry.NamedWatch(&fs.Trigger{Name: name}); ok {
 			fmt.Fprintf(out, "For the watch %s, use `%s` or `%s`.\n",
 				readable(watch), commandLine("watch", "retry", watch), commandLine("watch", "drop", watch))
 			continue

@@ -17,7 +17,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -279,8 +280,8 @@ func (i *inquiry) rulesOf(f *admin.Function) (rules []*script.Rule, texts []stri
 
 // releasedStates maps the states of files to the values of outcome.State.
 var releasedStates = map[fs.FileState]string{
-	fs.FileWaiting: "waiting", fs.FileDone: triggers.ResultDone, fs.FileRejected: triggers.ResultDone,
-	fs.FileFailed: triggers.ResultDead, fs.FileSkipped: "none", fs.FileMissing: "none", fs.FileUnknown: "none",
+	fs.FileWaiting: "waiting", fs.FileDone: calllog.ResultDone, fs.FileRejected: calllog.ResultDone,
+	fs.FileFailed: calllog.ResultDead, fs.FileSkipped: "none", fs.FileMissing: "none", fs.FileUnknown: "none",
 }
 
 // causesOfDrops are those of an arrival that was dropped.
@@ -317,9 +318,9 @@ func (i *inquiry) recordedOutcome(f *admin.Function, o *admin.Outcome) outcome {
 	case o.Running:
 		out.State = "running"
 	case (o.Cause == fs.CauseUndone || o.Cause == fs.CauseDismissed || o.Late != "") && o.Invocation != 0:
-		out.State = triggers.ResultDone
+		out.State = calllog.ResultDone
 	case slices.Contains(causesOfDrops, o.Cause):
-		out.State = triggers.ResultDropped
+		out.State = calllog.ResultDropped
 	}
 
 	var parts []string
@@ -357,11 +358,11 @@ func waitingOutcome(f *admin.Function, inv *admin.Invocation) outcome {
 		if inv.Output != "" {
 			out.Reason += ": " + inv.Output
 		}
-	case w.Cause == triggers.WaitDisabled:
+	case w.Cause == wait.Disabled:
 		out.Reason += fmt.Sprintf(": the function is disabled, see `wakefs function enable %s`", f.Name)
-	case w.Cause == triggers.WaitNoScript:
+	case w.Cause == wait.NoScript:
 		out.Reason += fmt.Sprintf(": its script is missing, see `wakefs function show %s`", f.Name)
-	case w.Cause == triggers.WaitGrant:
+	case w.Cause == wait.Grant:
 		out.Reason += ": " + w.Text()
 	case inv.Postponed != "":
 		out.Reason += fmt.Sprintf(", postponed until %s: %s", time.Unix(0, inv.RetryAt).Format(time.DateTime), inv.Postponed)
@@ -409,7 +410,7 @@ func pastOutcome(f *admin.Function, t *admin.Trace) (out outcome, ok bool) {
 	var detail string
 	switch {
 	case t.Dead != nil && !logKnowsMore(t.Last, uint64(t.Dead.ID)):
-		out = outcome{State: triggers.ResultDead, Invocation: uint64(t.Dead.ID)}
+		out = outcome{State: calllog.ResultDead, Invocation: uint64(t.Dead.ID)}
 		at, detail = time.Unix(0, t.Dead.Event.Time), t.Dead.Error
 	case t.Last != nil:
 		out = outcome{State: t.Last.Result, Invocation: t.Last.Invocation}
@@ -420,7 +421,7 @@ func pastOutcome(f *admin.Function, t *admin.Trace) (out outcome, ok bool) {
 			out.FileState, detail = fs.FileUnknown, "a step has committed, and the log has no later one"
 		}
 	case t.Recorded != nil:
-		out = outcome{State: triggers.ResultDone, Invocation: t.Recorded.Invocation}
+		out = outcome{State: calllog.ResultDone, Invocation: t.Recorded.Invocation}
 		at = t.Recorded.Time
 		if t.Recorded.Undone {
 			out.FileState, detail = fs.FileSkipped, causeTexts[fs.CauseUndone]
@@ -441,8 +442,8 @@ func pastOutcome(f *admin.Function, t *admin.Trace) (out outcome, ok bool) {
 
 // logKnowsMore reports whether an entry, which may be nil, is of a later event than a dead letter,
 // or of its last attempt.
-func logKnowsMore(e *triggers.Entry, letter uint64) bool {
-	return e != nil && (e.Invocation > letter || e.Invocation == letter && e.Result == triggers.ResultDead)
+func logKnowsMore(e *calllog.Entry, letter uint64) bool {
+	return e != nil && (e.Invocation > letter || e.Invocation == letter && e.Result == calllog.ResultDead)
 }
 
 // reachText says how far back an incomplete log reaches.

@@ -80,7 +80,7 @@ func hasTerminal() bool {
 	return err == nil
 }
 
-func run(ctx context.Context, args []string) int {
+func exitCodeOf(ctx context.Context, args []string) int {
 	err := execute(ctx, NewRoot(), args)
 	if err == nil {
 		return exitOK

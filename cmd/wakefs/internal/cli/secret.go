@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -72,7 +72,7 @@ func newSecretAdd() *cobra.Command {
 	return cmd
 }
 
-func printSecrets(out io.Writer, list []triggers.SecretInfo) error {
+func printSecrets(out io.Writer, list []run.SecretInfo) error {
 	if len(list) == 0 {
 		fmt.Fprintln(out, "No secrets.")
 		return nil

@@ -16,11 +16,11 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 func newWatch() *cobra.Command {
-	w := watcher{q: triggers.WatchRequest{}}
+	w := watcher{q: watch.WatchRequest{}}
 	var forget, list bool
 	cmd := &cobra.Command{
 		Use: "watch [GLOB… | '!GLOB'…]", Short: "Print file events as they happen",

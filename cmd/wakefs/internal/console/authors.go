@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/install"
 )
 
@@ -45,10 +45,10 @@ func (u *user) namespace(ctx context.Context) (prefix string, ok bool) {
 	if !u.Author() {
 		return "", false
 	}
-	if u.mayAddTo(ctx, triggers.Dir) {
+	if u.mayAddTo(ctx, deploy.Dir) {
 		return "", true
 	}
-	list, _, err := u.files.List(ctx, triggers.Dir, "", maxNamespaces)
+	list, _, err := u.files.List(ctx, deploy.Dir, "", maxNamespaces)
 	if err != nil {
 		return "", false
 	}
@@ -61,7 +61,7 @@ func (u *user) namespace(ctx context.Context) (prefix string, ok bool) {
 		if !e.Attr.IsDir() || !isUsable || !isNamePart {
 			continue
 		}
-		dir := path.Join(triggers.Dir, e.Name)
+		dir := path.Join(deploy.Dir, e.Name)
 		if !u.mayAddTo(ctx, dir) || u.isFunctionFolder(ctx, dir) {
 			continue
 		}
@@ -88,5 +88,5 @@ func (u *user) mayAddTo(ctx context.Context, dir string) bool {
 // isFunctionFolder reports whether all scripts in a folder make one function.
 func (u *user) isFunctionFolder(ctx context.Context, dir string) bool {
 	_, err := u.files.Stat(ctx, path.Join(dir, path.Base(dir)+".go"))
-	return dir != triggers.Dir && err == nil
+	return dir != deploy.Dir && err == nil
 }

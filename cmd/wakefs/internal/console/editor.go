@@ -16,7 +16,8 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/userfs"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/examples"
 	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -76,14 +77,14 @@ type draftError struct {
 // newScriptPath returns the path of a new function's script. The parts of its name before the last
 // dot are folders.
 func newScriptPath(name string) (string, error) {
-	p := path.Join(triggers.Dir, strings.ReplaceAll(name, ".", "/")+".go")
+	p := path.Join(deploy.Dir, strings.ReplaceAll(name, ".", "/")+".go")
 	last := name[strings.LastIndex(name, ".")+1:]
-	isPackage := token.IsIdentifier(last) && last != "_" && triggers.IsScript(last+".go")
+	isPackage := token.IsIdentifier(last) && last != "_" && deploy.IsScript(last+".go")
 	hasBadFolders := last != name && install.CheckName(name) != nil
 	if !isPackage || hasBadFolders {
 		return "", invalid("%q cannot be the name of a function: use letters, digits and _, such as resize_photos", clip(60, name))
 	}
-	if triggers.IsMain(p) {
+	if deploy.IsMain(p) {
 		return "", invalid("a script with the name of its folder makes all of that folder one function; choose another name")
 	}
 	return p, nil
@@ -187,7 +188,7 @@ func (d *draft) open(r *request, name string) (err error) {
 		return err
 	}
 	d.Path, d.Base = s.path(d.file), base{s.attrs[d.file].Ino, s.attrs[d.file].DataVersion, s.owner.UID}
-	if string(triggers.AppendPrintable(nil, []byte(d.Text))) != d.Text {
+	if string(calllog.AppendPrintable(nil, []byte(d.Text))) != d.Text {
 		return invalid("%s has control characters, which the editor would change; edit it on a mount", d.Path)
 	}
 	return nil

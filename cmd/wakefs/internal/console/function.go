@@ -68,16 +68,16 @@ type functionData struct {
 // A callRow is a log entry with the share of its budget that it used most of.
 type callRow struct {
 	admin.Entry
-	Most usage
+	Most budgetUse
 }
 
-// A usage is one dimension of a budget.
-type usage struct {
+// A budgetUse is one dimension of a budget.
+type budgetUse struct {
 	Name, Used, Limit string
 	Share             float64
 }
 
-func usages(e *admin.Entry, b *admin.Budget) (list []usage) {
+func usages(e *admin.Entry, b *admin.Budget) (list []budgetUse) {
 	for _, u := range []struct {
 		name        string
 		used, limit int64
@@ -86,14 +86,14 @@ func usages(e *admin.Entry, b *admin.Budget) (list []usage) {
 		{"time", int64(e.Wall), b.Wall, duration}, {"CPU", int64(e.CPU), b.CPU, duration}, {"memory", e.Memory, b.Memory, size},
 		{"reads", e.Read, b.Read, size}, {"writes", e.Written, b.Write, size}, {"operations", e.Ops, b.Ops, number},
 	} {
-		list = append(list, usage{u.name, u.format(u.used), u.format(u.limit), min(float64(u.used)/float64(max(u.limit, 1)), 1)})
+		list = append(list, budgetUse{u.name, u.format(u.used), u.format(u.limit), min(float64(u.used)/float64(max(u.limit, 1)), 1)})
 	}
 	return list
 }
 
 func callRows(list []admin.Entry, b *admin.Budget) (rows []callRow) {
 	for _, e := range list {
-		rows = append(rows, callRow{e, slices.MaxFunc(usages(&e, b), func(a, b usage) int { return cmp.Compare(a.Share, b.Share) })})
+		rows = append(rows, callRow{e, slices.MaxFunc(usages(&e, b), func(a, b budgetUse) int { return cmp.Compare(a.Share, b.Share) })})
 	}
 	return rows
 }
@@ -187,7 +187,7 @@ const maxAttempts, attemptsPage = 200, 3
 
 type attempt struct {
 	admin.Entry
-	Usages []usage
+	Usages []budgetUse
 }
 
 type callData struct {

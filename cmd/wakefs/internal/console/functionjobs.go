@@ -2,13 +2,13 @@ package console
 
 import (
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/dispatch/passes"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // passRow is a pass over files, on the page of its function.
 type passRow struct {
-	triggers.PassProgress
+	passes.Progress
 	Text string
 }
 

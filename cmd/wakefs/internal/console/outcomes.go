@@ -9,7 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 )
 
 // Whoever may read a file learns what has become of it at each function: the function's name, the
@@ -155,9 +155,9 @@ func (r *request) describe(from *admin.Outcome, own bool) fileOutcome {
 	case from.Late != "" && r.mayName(from.Late, from, false):
 		o.Note = inFolder(from.Late) + " came after this folder had been processed."
 	case !w.Cause.OfFile() || w.Own:
-	case !r.mayName(w.Path, from, w.Cause == triggers.WaitMissingFile):
+	case !r.mayName(w.Path, from, w.Cause == wait.MissingFile):
 		o.Note = "It waits for another file."
-	case w.Cause == triggers.WaitMissingFile:
+	case w.Cause == wait.MissingFile:
 		o.Note = "It waits for " + inFolder(w.Path) + ", which has not arrived."
 	default:
 		o.Note = "It waits until " + inFolder(w.Path) + " is complete."

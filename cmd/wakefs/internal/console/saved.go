@@ -11,7 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -31,7 +31,7 @@ var errLargeSource = refusal{http.StatusBadRequest, fmt.Errorf("%w; shorten it o
 
 // savedAt returns the function whose script is, or will be, at a path.
 func (r *request) savedAt(name, at string) *savedFunction {
-	s := &savedFunction{r: r, root: triggers.Dir, attrs: map[string]fs.Attr{}, drafts: map[string]string{}}
+	s := &savedFunction{r: r, root: deploy.Dir, attrs: map[string]fs.Attr{}, drafts: map[string]string{}}
 	if !script.Within(at, s.root) { // the folder of the scripts is a link
 		s.root = path.Dir(path.Dir(at))
 	}
@@ -44,7 +44,7 @@ func (r *request) openFunction(f *admin.FunctionDetail) (*savedFunction, error) 
 	if f.Script == "" {
 		return nil, missing("the function's script has been removed")
 	}
-	if from, err := r.user.files.Xattr(r.Context(), f.Script, triggers.PublishedAttr); err == nil {
+	if from, err := r.user.files.Xattr(r.Context(), f.Script, deploy.PublishedAttr); err == nil {
 		return nil, invalid("the script is published from %s: edit it there", from)
 	}
 	s := r.savedAt(f.Name, f.Script)

@@ -41,7 +41,7 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/mount/account"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/run/usage"
 )
 
 // Options configure a Server. All are required, unless they say otherwise.
@@ -61,7 +61,7 @@ type Options struct {
 	Mount string       // the node's mount point, for the commands that pages show; may be empty
 	Clock func() int64 // ns since the Unix epoch
 	Log   *slog.Logger
-	Meter *triggers.Meter // may be nil
+	Meter *usage.Meter // may be nil
 }
 
 // A Server is the console of one node. It is an http.Handler, and safe for concurrent use.

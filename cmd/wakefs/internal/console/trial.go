@@ -6,12 +6,12 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // A trialResult is a file that a trial would have written.
 type trialResult struct {
-	triggers.PreviewFile
+	calllog.PreviewFile
 	Picture string // the image in base64, which the script draws
 }
 

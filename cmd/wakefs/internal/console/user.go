@@ -15,7 +15,7 @@ import (
 	"github.com/wakefs/wakefs/mount/account"
 	"github.com/wakefs/wakefs/mount/s3"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 )
 
 // A user is who has made a request: a person with an account, the holder of an access key, or with
@@ -202,8 +202,8 @@ func (u *user) unrunnable(reason string) string {
 var quotedPath = regexp.MustCompile(`"/(?:\\.|[^"\\])*"`)
 
 // reason returns why an event waits, without the paths beyond the grant.
-func (u *user) reason(r triggers.WaitReason) string {
-	if r.Cause == triggers.WaitGrant {
+func (u *user) reason(r wait.Reason) string {
+	if r.Cause == wait.Grant {
 		return u.unrunnable(r.Detail)
 	}
 	if r.Path != "" && u.hides(r.Path) {
@@ -213,7 +213,7 @@ func (u *user) reason(r triggers.WaitReason) string {
 	// An error of the cluster may name nodes. An older leader does not say which waits are such.
 	switch {
 	case u.Viewer():
-	case r.Cause.OfCluster() || r.Cause == triggers.WaitImage:
+	case r.Cause.OfCluster() || r.Cause == wait.Image:
 		r.Detail = ""
 	case !r.Cause.OfFile() && !quotedPath.MatchString(r.Detail):
 		r.Detail, _, _ = strings.Cut(r.Detail, ": ")

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -25,7 +25,7 @@ func (in *input) Field() string { return "value." + in.Name }
 // Fixed reports whether a browser would change the value, which it therefore does not get.
 func (in *input) Fixed() bool {
 	breaks := slices.Contains([]byte(in.Text), '\n')
-	return breaks || string(triggers.AppendPrintable(nil, []byte(in.Text))) != in.Text
+	return breaks || string(calllog.AppendPrintable(nil, []byte(in.Text))) != in.Text
 }
 
 // kindHints say what a parameter of each kind or type takes.

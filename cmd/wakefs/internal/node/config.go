@@ -15,7 +15,8 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/grants"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/glob"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
+	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -150,8 +151,8 @@ func (c *Config) Validate() error {
 }
 
 // outbound parses c.AllowHTTP and c.AllowTCP.
-func (c *Config) outbound() (*triggers.Outbound, error) {
-	out, err := triggers.NewOutbound(c.AllowHTTP)
+func (c *Config) outbound() (*run.Outbound, error) {
+	out, err := run.NewOutbound(c.AllowHTTP)
 	if err != nil {
 		return nil, badConfig("--allow-http: %w; give URL prefixes such as https://hooks.example.com/, or public", err)
 	}
@@ -234,7 +235,7 @@ func (c *Config) ownerLimits() ([]fs.Limit, error) {
 		if err != nil {
 			return nil, badConfig("--owner-limit: %v", err)
 		}
-		list = append(list, triggers.LimitOf(l))
+		list = append(list, registry.LimitOf(l))
 	}
 	return list, nil
 }
@@ -252,7 +253,7 @@ func (c *Config) ownerBudget() (fs.Budget, error) {
 		}
 		_, _ = script.SetBudget(&all, s) // it is valid
 	}
-	return triggers.BudgetOf(all), nil
+	return registry.BudgetOf(all), nil
 }
 
 // folders returns the node's disk folders: the configured ones, or else those in the layout, or,

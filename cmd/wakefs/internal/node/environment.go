@@ -9,7 +9,7 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/offsite"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -20,7 +20,7 @@ type environment struct {
 	clock   func() int64 // ns since the Unix epoch
 	dialer  func(wire.Dialer) wire.Dialer
 	newPool func(worker.Options) pool
-	openLog func(data string) (*triggers.Log, error)
+	openLog func(data string) (*calllog.Log, error)
 
 	dialBucket offsite.Dialer
 
@@ -28,7 +28,7 @@ type environment struct {
 
 	tuneMeta   func(*meta.Options)
 	tuneChunks func(*chunks.Options)
-	window     int // see triggers.Options
+	window     int // see dispatch.Options
 }
 
 // thisMachine returns the environment of a real process.
@@ -38,12 +38,12 @@ func thisMachine() environment {
 		clock:   func() int64 { return time.Now().UnixNano() },
 		dialer:  func(d wire.Dialer) wire.Dialer { return d },
 		newPool: func(o worker.Options) pool { return worker.NewPool(o) },
-		openLog: func(data string) (*triggers.Log, error) {
+		openLog: func(data string) (*calllog.Log, error) {
 			logs := filepath.Join(data, "logs")
 			if err := os.MkdirAll(logs, 0o700); err != nil {
 				return nil, err
 			}
-			return triggers.OpenLog(filepath.Join(logs, "functions.jsonl"))
+			return calllog.OpenLog(filepath.Join(logs, "functions.jsonl"))
 		},
 		dialBucket: offsite.DialS3,
 		tuneMeta:   func(*meta.Options) {},

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy"
 )
 
 // makeFolders creates the script folder, and installs the samples that were asked for.
@@ -16,7 +16,7 @@ func (n *Node) makeFolders(ctx context.Context) error {
 	if err := n.ownRoot(ctx, &owner); err != nil {
 		return err
 	}
-	if _, err := n.files.MkdirAll(ctx, &owner, triggers.Dir, 0o755); err != nil {
+	if _, err := n.files.MkdirAll(ctx, &owner, deploy.Dir, 0o755); err != nil {
 		return err
 	}
 	return n.installSamples(ctx, &owner)

@@ -11,14 +11,16 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/grants"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy"
+	"github.com/wakefs/wakefs/triggers/dispatch"
+	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 // pool runs functions in worker processes.
 type pool interface {
-	triggers.Pool
+	run.Pool
 	Layers() ([]string, error)
 	ProgramStatus() worker.ProgramStatus
 	Runnable() []string
@@ -43,7 +45,7 @@ func (n *Node) openFunctions(ctx context.Context) error {
 	n.group.OnClose("the functions' log", func(context.Context) error { return n.output.Close() })
 	images := n.newImageCache()
 	n.pool = n.newPool(worker.Options{
-		MaxRunning: triggers.MaxCalls(n.cfg.Workers), Foreground: n.metrics.Users.Busy,
+		MaxRunning: dispatch.MaxCalls(n.cfg.Workers), Foreground: n.metrics.Users.Busy,
 		OwnCgroup: true, Images: images,
 	})
 	n.group.OnClose("the workers of functions", func(context.Context) error { return n.pool.Close() })
@@ -82,7 +84,7 @@ func (n *Node) openFunctions(ctx context.Context) error {
 			return err
 		}
 		c := client.New(client.Options{Meta: s, Stripes: n.stripes, Clock: n.clock})
-		p, err := triggers.NewPublisher(c, n.cfg.Triggers, n.user(), n.log.With("part", "triggers"))
+		p, err := deploy.NewPublisher(c, n.cfg.Triggers, n.user(), n.log.With("part", "triggers"))
 		if err != nil {
 			return err
 		}
@@ -95,7 +97,7 @@ func (n *Node) openFunctions(ctx context.Context) error {
 
 // openGrants gives the pool and outbound what the flags and the grants allow, now and after every
 // change.
-func (n *Node) openGrants(outbound *triggers.Outbound) (err error) {
+func (n *Node) openGrants(outbound *run.Outbound) (err error) {
 	build := func(s grants.Settings) (*worker.Programs, error) {
 		var disks []string
 		for id := range n.servers.All() {
@@ -113,7 +115,7 @@ func (n *Node) openGrants(outbound *triggers.Outbound) (err error) {
 }
 
 // openFunctionService connects the worker pool and the function log to the rest of the node.
-func (n *Node) openFunctionService(outbound *triggers.Outbound) error {
+func (n *Node) openFunctionService(outbound *run.Outbound) error {
 	limits, err := n.cfg.ownerLimits()
 	if err != nil {
 		return err

@@ -4,7 +4,7 @@ import (
 	"context"
 	"path/filepath"
 
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/run/imagekeeper"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -13,9 +13,9 @@ func (n *Node) newImageCache() *worker.ImageCache {
 }
 
 // newImageKeeper returns what unpacks the images of the functions into a cache of the pool.
-func (n *Node) newImageKeeper(cache *worker.ImageCache) *triggers.ImageKeeper {
-	return triggers.NewImageKeeper(triggers.ImageOptions{
-		Source:  &triggers.ImageFiles{Meta: n.session, Stripes: n.stripes, Clock: n.clock, Accounts: n.users},
+func (n *Node) newImageKeeper(cache *worker.ImageCache) *imagekeeper.Keeper {
+	return imagekeeper.New(imagekeeper.Options{
+		Source:  &imagekeeper.Files{Meta: n.session, Stripes: n.stripes, Clock: n.clock, Accounts: n.users},
 		Cache:   cache,
 		Allowed: func() bool { return n.grants.Settings().Files },
 		Probe:   n.pool.ProbeImages,

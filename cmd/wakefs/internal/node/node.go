@@ -56,7 +56,10 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/mount/account"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/deploy"
+	"github.com/wakefs/wakefs/triggers/run/imagekeeper"
+	"github.com/wakefs/wakefs/triggers/run/usage"
 )
 
 // A Node is one process with every role. A field is set by one step of Open and is constant from
@@ -113,20 +116,20 @@ type Node struct {
 	// The functions.
 	pool      pool
 	grants    *grants.Store
-	images    *triggers.ImageKeeper
-	output    *triggers.Log
-	publisher *triggers.Publisher // nil without --triggers
+	images    *imagekeeper.Keeper
+	output    *calllog.Log
+	publisher *deploy.Publisher // nil without --triggers
 	functions functions.Service
 
 	// The servers.
 	wire        *wire.Server
 	s3          objectServer
-	web         console
+	web         webServer
 	users       *account.Store
 	api         api.Server
 	health      *health.Checker
 	metrics     *metrics.Collector
-	meter       triggers.Meter
+	meter       usage.Meter
 	metricsAddr string
 	stopMetrics func() error
 

@@ -25,7 +25,7 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/mount/s3/bucket"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -229,7 +229,7 @@ func (s *loneSite) tryStart() (err error) {
 	env := thisMachine()
 	env.clock = func() int64 { return s.now().UnixNano() + s.skew.Load() }
 	env.newPool = func(worker.Options) pool { return inProcess{} }
-	env.openLog = func(string) (*triggers.Log, error) { return triggers.OpenLog("") }
+	env.openLog = func(string) (*calllog.Log, error) { return calllog.OpenLog("") }
 	env.tuneMeta = func(o *meta.Options) { o.Reserve, o.OldFormat = 1<<20, s.oldFormat }
 	env.dialBucket = s.dial
 	log := slog.New(slog.NewTextHandler(s.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))

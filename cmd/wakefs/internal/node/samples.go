@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/examples"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -52,7 +52,7 @@ func (n *Node) SkippedSamples() []string { return n.skippedSamples }
 // installSamples creates the folder that each wanted sample watches, and its missing scripts.
 func (n *Node) installSamples(ctx context.Context, owner *fs.Cred) error {
 	exists := func(name string) bool {
-		_, err := n.files.Resolve(ctx, triggers.Dir+"/"+name, true)
+		_, err := n.files.Resolve(ctx, deploy.Dir+"/"+name, true)
 		return err == nil
 	}
 	for _, s := range n.cfg.WantedSamples() {
@@ -81,7 +81,7 @@ func (n *Node) installSamples(ctx context.Context, owner *fs.Cred) error {
 }
 
 func (n *Node) installScript(ctx context.Context, owner *fs.Cred, name string, source []byte) error {
-	path := triggers.Dir + "/" + name
+	path := deploy.Dir + "/" + name
 	if _, err := n.files.Resolve(ctx, path, true); err == nil {
 		return nil // the user may have edited it
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/wakefs/wakefs/fs/disk/pebblefs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/meta"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -53,7 +53,7 @@ func newMeteredSite(c *scenario, handle func(*wake.Context, wake.Event) error) *
 func (s *meteredSite) start() {
 	env := thisMachine()
 	env.newPool = func(worker.Options) pool { return inProcess{handle: s.handle} }
-	env.openLog = func(string) (*triggers.Log, error) { return triggers.OpenLog("") }
+	env.openLog = func(string) (*calllog.Log, error) { return calllog.OpenLog("") }
 	env.tuneMeta = func(o *meta.Options) { o.Reserve, o.Reads = 1<<20, &s.reads }
 	log := slog.New(slog.NewTextHandler(s.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	var err error

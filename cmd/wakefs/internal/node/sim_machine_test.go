@@ -22,7 +22,7 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/wire"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -170,7 +170,7 @@ func (x *machine) environment(p *process) environment {
 			}
 		},
 		newPool:            func(worker.Options) pool { return inProcess{x.s.handler, x.programs} },
-		openLog:            func(string) (*triggers.Log, error) { return triggers.OpenLog("") },
+		openLog:            func(string) (*calllog.Log, error) { return calllog.OpenLog("") },
 		dialBucket:         x.bucketDialer(p),
 		cachesWithoutMount: true,
 		tuneMeta:           x.s.tuneMeta,

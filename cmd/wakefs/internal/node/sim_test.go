@@ -110,7 +110,7 @@ type simulation struct {
 	offsite      *offsiteKeeper // nil without an off-site copy
 
 	handler func(*wake.Context, wake.Event) error // the body of every function
-	window  int                                   // see triggers.Options
+	window  int                                   // see dispatch.Options
 
 	calm       sync.RWMutex // each fault holds it for reading
 	idle       sync.RWMutex // each operation of a user holds it for reading

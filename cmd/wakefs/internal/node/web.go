@@ -55,8 +55,8 @@ func (c *WebConfig) validate() error {
 	return checkAddress("web", c.Listen, "an address of this machine and a port, such as 127.0.0.1:7480")
 }
 
-// console is a node's console. It is zero if the node has none.
-type console struct {
+// webServer is a node's console. It is zero if the node has none.
+type webServer struct {
 	httpServer
 	links api.Console
 }

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/command/image"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -58,8 +58,8 @@ func lockImageCache() (*os.File, error) {
 	return lock, nil
 }
 
-func (o *Options) addImage(ctx context.Context, cache *worker.ImageCache, image *script.Image) error {
-	archive, err := os.Open(o.Mount.Locate(image.Path))
+func (o *Options) addImage(ctx context.Context, cache *worker.ImageCache, pinned *script.Image) error {
+	archive, err := os.Open(o.Mount.Locate(pinned.Path))
 	if err != nil {
 		return err
 	}
@@ -69,23 +69,23 @@ func (o *Options) addImage(ctx context.Context, cache *worker.ImageCache, image 
 		return err
 	}
 
-	key := triggers.ImageKey{Digest: image.Digest} // a trial runs as root
+	key := image.Key{Digest: pinned.Digest} // a trial runs as root
 	stamp := fmt.Sprint(archive.Name(), " ", info.Size(), " ", info.ModTime().UnixNano())
 	if err := cache.Open(); err != nil {
 		return err
 	}
-	if err := cache.Retain([]triggers.ImageKey{key}); err != nil || cache.Has(key, stamp) {
+	if err := cache.Retain([]image.Key{key}); err != nil || cache.Has(key, stamp) {
 		return err
 	}
 
 	if o.Log != nil {
-		fmt.Fprintf(o.Log, "unpacking %q\n", image.Path)
+		fmt.Fprintf(o.Log, "unpacking %q\n", pinned.Path)
 	}
 	switch err := cache.Add(ctx, key, stamp, archive); {
-	case errors.Is(err, triggers.ErrOtherImage):
-		return fmt.Errorf("%q has changed since the function was written; repeat `wakefs function new`", image.Path)
+	case errors.Is(err, image.ErrOtherDigest):
+		return fmt.Errorf("%q has changed since the function was written; repeat `wakefs function new`", pinned.Path)
 	case err != nil:
-		return fmt.Errorf("cannot unpack %q: %w", image.Path, err)
+		return fmt.Errorf("cannot unpack %q: %w", pinned.Path, err)
 	}
 	return nil
 }

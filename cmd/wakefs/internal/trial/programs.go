@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -95,7 +95,7 @@ func (o *Options) putPrograms(ctx context.Context, s *scratch, prog *script.Prog
 	return nil
 }
 
-// putCompanions copies the files that a script may read by their paths in triggers.Dir: the other
+// putCompanions copies the files that a script may read by their paths in deploy.Dir: the other
 // files in the folder of a function of several files, or else those named like the script, such as
 // stats.py for stats.go.
 func (s *scratch) putCompanions(ctx context.Context, scriptPath string) error {
@@ -103,14 +103,14 @@ func (s *scratch) putCompanions(ctx context.Context, scriptPath string) error {
 	if err != nil {
 		return err
 	}
-	if triggers.IsMain(at) {
+	if deploy.IsMain(at) {
 		at = filepath.Dir(at)
 	}
 	name := strings.TrimSuffix(filepath.Base(at), ".go")
-	dir, targets, prefix := filepath.Dir(at), []string{triggers.Dir}, name+"."
+	dir, targets, prefix := filepath.Dir(at), []string{deploy.Dir}, name+"."
 	if info, err := os.Stat(at); err == nil && info.IsDir() {
 		// A folder with one script may be deployed whole, or its files may be copied.
-		dir, targets, prefix = at, append(targets, path.Join(triggers.Dir, name)), ""
+		dir, targets, prefix = at, append(targets, path.Join(deploy.Dir, name)), ""
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {

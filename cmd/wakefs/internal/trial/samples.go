@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -23,8 +23,8 @@ func wakes(prog *script.Program, typ fs.EventType, at string) bool {
 	if typ == fs.EventEvery {
 		return prog.Spec.Every != ""
 	}
-	return prog.Spec.Wakes(wake.EventType(typ.String()), at, "") && at != triggers.Dir &&
-		!strings.HasPrefix(at, triggers.Dir+"/")
+	return prog.Spec.Wakes(wake.EventType(typ.String()), at, "") && at != deploy.Dir &&
+		!strings.HasPrefix(at, deploy.Dir+"/")
 }
 
 // defaultEvent returns the event type to use when none is given.

@@ -16,9 +16,12 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/build"
+	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/deploy"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/layout"
+	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -134,10 +137,10 @@ const maxSteps = 100
 
 // tryAllSteps calls a script until it asks for no further step. The entry is that of the last, with
 // the output of all.
-func (s *scratch) tryAllSteps(ctx context.Context, pool triggers.Pool, prog *script.Program, call []fs.Event) (triggers.Entry, error) {
+func (s *scratch) tryAllSteps(ctx context.Context, pool run.Pool, prog *script.Program, call []fs.Event) (calllog.Entry, error) {
 	output := ""
 	for {
-		entry, failure := triggers.Try(ctx, s.meta, s.files.Stripes(), pool, now, prog, call...)
+		entry, failure := run.Try(ctx, s.meta, s.files.Stripes(), pool, now, prog, call...)
 		output += entry.Output
 		if failure == nil && entry.Again && entry.Step+1 < maxSteps {
 			call[0].Step++
@@ -187,7 +190,7 @@ func ReadScript(at string) (*Script, error) {
 	if err != nil {
 		return nil, err
 	}
-	if triggers.IsMain(at) {
+	if deploy.IsMain(at) {
 		at = filepath.Dir(at)
 	}
 	s := new(Script)
@@ -229,6 +232,6 @@ func whyAsleep(prog *script.Program, ev *fs.Event) string {
 
 // rulesOf formats what wakes a script.
 func rulesOf(prog *script.Program) string {
-	t := triggers.Registration(prog)
-	return strings.Join(triggers.RuleTexts(&t), "; ")
+	t := registry.Registration(prog)
+	return strings.Join(registry.RuleTexts(&t), "; ")
 }

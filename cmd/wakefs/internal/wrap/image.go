@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/command/image"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -137,7 +137,7 @@ func (b *builder) readArchive() error {
 		return err
 	}
 	defer file.Close()
-	info, err := triggers.InspectImage(context.Background(), file)
+	info, err := image.Inspect(context.Background(), file)
 	if err != nil {
 		return fmt.Errorf("--image %s: %w", ShellWord(b.o.Image), err)
 	}

@@ -92,16 +92,6 @@ func (q *Queue) WaitOf(inv *fs.Invocation) Wait {
 	return Wait{}
 }
 
-// WaitByID is like WaitOf, and slower.
-func (q *Queue) WaitByID(id fs.InvocationID) Wait {
-	for _, l := range q.order {
-		if w := l.waits[id]; w != nil {
-			return *w
-		}
-	}
-	return Wait{}
-}
-
 // ran reports whether the function was called for an invocation before.
 func (q *Queue) ran(inv *fs.Invocation) bool { return inv.Retrying() || q.WaitOf(inv).Ran }
 

@@ -10,7 +10,8 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/activity"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/dispatch/passes"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -42,7 +43,7 @@ const maxRecent = 200
 func (h *triggerHandlers) triggerRecent(ctx context.Context, q admin.RecentRequest) (r admin.Recent, _ error) {
 	path := strings.ToValidUTF8(string(q.Path), "\uFFFD") // as in an entry that was read from the file
 	isPath := func(p string) bool { return p == string(q.Path) || p == path }
-	match := func(e *triggers.Entry) bool {
+	match := func(e *calllog.Entry) bool {
 		ofFunction := q.Trigger == "" || e.Trigger == q.Trigger
 		ofOwner := q.Owner == nil || e.Owner != nil && *e.Owner == *q.Owner
 		ofPath := path == "" || isPath(e.Path) || slices.ContainsFunc(e.Paths, isPath)
@@ -85,7 +86,7 @@ func (h *triggerHandlers) triggerTry(ctx context.Context, q admin.TryRequest) (r
 		if err != nil {
 			return r, err
 		}
-		file := triggers.PassEntry{Path: path, Attr: &a}
+		file := passes.Entry{Path: path, Attr: &a}
 		ev, r.Asleep = file.Arrival(h.clock()), !prog.Spec.AsCalled().Wakes(wake.Arrive, path, "")
 	} else if prog.Spec.AsCalled().Every == "" {
 		return r, fs.Errorf("try", fs.KindInvalid, q.Trigger, "the function is called for files: name a file to try it on")

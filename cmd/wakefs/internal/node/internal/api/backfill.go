@@ -12,7 +12,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
+	"github.com/wakefs/wakefs/triggers/dispatch/passes"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -57,9 +58,9 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 	if b.waiting, err = h.waitingEvents(ctx, &t); err != nil {
 		return err
 	}
-	switch scheduled, isPass := triggers.ScheduledPass(&t); {
+	switch scheduled, isPass := passes.Scheduled(&t); {
 	case b.q.Over != "":
-		err = b.runGlob(ctx, triggers.PassSelection{Over: b.q.Over, After: b.q.After, Since: b.q.Since})
+		err = b.runGlob(ctx, passes.Selection{Over: b.q.Over, After: b.q.After, Since: b.q.Since})
 	case isPass && b.q.DryRun:
 		err = b.runGlob(ctx, scheduled)
 	default:
@@ -122,8 +123,8 @@ func (b *backfill) runOnce(ctx context.Context) error {
 
 // runGlob handles the files that match the glob. It counts them first, and then leaves them to a
 // pass.
-func (b *backfill) runGlob(ctx context.Context, selection triggers.PassSelection) error {
-	if triggers.PassBase(b.q.Over) == "/" {
+func (b *backfill) runGlob(ctx context.Context, selection passes.Selection) error {
+	if passes.Base(b.q.Over) == "/" {
 		st, err := b.h.session.Status(ctx)
 		if err != nil {
 			return err
@@ -136,16 +137,16 @@ func (b *backfill) runGlob(ctx context.Context, selection triggers.PassSelection
 		return err
 	}
 
-	plan := triggers.PassPlan{Selection: selection}
+	plan := passes.Plan{Selection: selection}
 	var last fs.Event
 	units, lastUnit := uint64(0), ""
-	for e, err := range triggers.WalkPass(ctx, b.h.session, b.h.clock, b.t, selection) {
+	for e, err := range passes.Walk(ctx, b.h.session, b.h.clock, b.t, selection) {
 		if err != nil {
 			return err
 		}
 		if plan.Count(&e) {
 			last = e.Arrival(b.h.clock())
-			if unit := triggers.PassUnit(b.t, last); unit != lastUnit {
+			if unit := registry.UnitOf(b.t, last).Path; unit != lastUnit {
 				units, lastUnit = units+1, unit
 			}
 			waits := b.waiting[keyOf(&last)] || b.waiting[eventKey{typ: fs.EventArrive, path: lastUnit}]
@@ -245,7 +246,7 @@ func withinRules(t *fs.Trigger, p string) bool {
 }
 
 // visit counts a name, and shows a selected file if this is a dry run.
-func (b *backfill) visit(ctx context.Context, e *triggers.PassEntry) error {
+func (b *backfill) visit(ctx context.Context, e *passes.Entry) error {
 	b.r.Scanned++
 	if !e.Attr.IsDir() {
 		b.at = e.Path

@@ -26,7 +26,7 @@ import (
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/mount/account"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/install"
 )
 
@@ -59,10 +59,10 @@ type Parts struct {
 	Functions *functions.Service
 	User      fs.Cred // who runs the node
 	Grants    *grants.Store
-	Output    *triggers.Log
+	Output    *calllog.Log
 	Sandbox   func() ([]string, error) // returns the layers of the workers' sandbox
 	Programs  func() admin.Programs
-	// LookForImages is triggers.ImageKeeper.Look.
+	// LookForImages is imagekeeper.Keeper.Look.
 	LookForImages func(context.Context)
 
 	S3Keys     *accesskey.Ring

@@ -8,7 +8,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/meta"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/run"
 )
 
 // dismiss serves "trigger.dismiss".
@@ -17,7 +17,7 @@ func (h *fileHandlers) dismiss(ctx context.Context, q admin.FunctionRequest) (no
 	if err != nil {
 		return none, err
 	}
-	if err := triggers.DismissDiscards(ctx, h.triggers.session, &t, h.triggers.clock()); err != nil {
+	if err := run.DismissDiscards(ctx, h.triggers.session, &t, h.triggers.clock()); err != nil {
 		return none, err
 	}
 

@@ -10,7 +10,9 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/meta"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
+	"github.com/wakefs/wakefs/triggers/dispatch"
+	"github.com/wakefs/wakefs/triggers/dispatch/passes"
 )
 
 // fileHandlers say what has become of files. They run on the leader.
@@ -26,7 +28,7 @@ const maxListedError = 1 << 10
 // live describes what a function has under way that the metadata does not show for each file.
 type live struct {
 	trigger fs.Trigger
-	isAhead func(*triggers.PassEntry) bool
+	isAhead func(*passes.Entry) bool
 	now     int64
 }
 
@@ -44,7 +46,7 @@ func (l *live) complete(o *fs.Outcome) bool {
 	isStray := o.Stray != nil && o.Outside
 
 	switch {
-	case !getsNoEvent && l.isAhead(&triggers.PassEntry{Path: o.Path, Attr: &o.Attr}):
+	case !getsNoEvent && l.isAhead(&passes.Entry{Path: o.Path, Attr: &o.Attr}):
 		*o = fs.Outcome{Trigger: o.Trigger, Path: o.Path, Attr: o.Attr, State: fs.FileWaiting, Cause: fs.CausePass, IsHead: o.IsHead}
 	case !isStray || o.Stray.Dismissed:
 	case !concerns(&l.trigger, o.Stray) || (o.Stray.Cause == fs.StrayTemporary && isYoung(o.Stray, l.now)):
@@ -55,7 +57,7 @@ func (l *live) complete(o *fs.Outcome) bool {
 	return o.State != ""
 }
 
-func (h *fileHandlers) describe(from *fs.Outcome, underway map[fs.InvocationID]triggers.Underway) admin.Outcome {
+func (h *fileHandlers) describe(from *fs.Outcome, underway map[fs.InvocationID]dispatch.Underway) admin.Outcome {
 	o := admin.OutcomeOf(from)
 	_, isUnderway := underway[o.Invocation]
 	o.Running = isUnderway && o.State == fs.FileWaiting
@@ -68,7 +70,7 @@ func (h *fileHandlers) describe(from *fs.Outcome, underway map[fs.InvocationID]t
 // findLive returns the function or the named watch whose files are asked for.
 func (h *fileHandlers) findLive(ctx context.Context, name string) (*live, error) {
 	t, err := h.triggers.findSaved(ctx, name)
-	if fs.KindOf(err) == fs.KindNotFound && triggers.IsWatch(name) {
+	if fs.KindOf(err) == fs.KindNotFound && registry.IsWatch(name) {
 		t, err = h.findWatch(ctx, name)
 	}
 	if err != nil {
@@ -87,7 +89,7 @@ func (h *fileHandlers) findWatch(ctx context.Context, trigger string) (fs.Trigge
 	}
 
 	for i := range list {
-		if _, isNamed := triggers.NamedWatch(&list[i]); isNamed && list[i].Name == trigger {
+		if _, isNamed := registry.NamedWatch(&list[i]); isNamed && list[i].Name == trigger {
 			return list[i], nil
 		}
 	}
@@ -161,8 +163,8 @@ func (h *fileHandlers) allLive(ctx context.Context, withWatches bool) (map[strin
 
 	byName := make(map[string]*live)
 	for _, t := range list {
-		_, isDurable := triggers.NamedWatch(&t)
-		isWatch := triggers.IsWatch(t.Name) && t.Source == 0
+		_, isDurable := registry.NamedWatch(&t)
+		isWatch := registry.IsWatch(t.Name) && t.Source == 0
 		if t.Version == "" || (isWatch && !(isDurable && withWatches)) {
 			continue
 		}

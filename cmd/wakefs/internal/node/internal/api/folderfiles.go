@@ -8,7 +8,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/meta"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/dispatch"
 )
 
 // This file says what all functions have made of the files in a folder.
@@ -47,7 +47,7 @@ type folderList struct {
 	h         *fileHandlers
 	q         *admin.FolderRequest
 	functions map[string]*live
-	underway  map[fs.InvocationID]triggers.Underway
+	underway  map[fs.InvocationID]dispatch.Underway
 
 	r                      admin.FolderOutcomes
 	lastNeedy, lastWaiting string

@@ -34,7 +34,7 @@ type grantHandlers struct {
 	routes   map[string]call // for the calls that go to the leader
 	log      *slog.Logger
 
-	lookForImages func(context.Context) // see triggers.ImageKeeper.Look
+	lookForImages func(context.Context) // see imagekeeper.Keeper.Look
 }
 
 // forOperator restricts a handler to those who could change the node's flags.

@@ -11,14 +11,15 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/activity"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/dispatch"
 )
 
 // An inheritance records whether this leader has read the calls of former leaders. Their own logs
 // may be unreachable, but the journals in the file system have a summary of each call.
 type inheritance struct {
 	mu      sync.Mutex
-	doneFor *triggers.Dispatcher // which stands for a period of leadership
+	doneFor *dispatch.Dispatcher // which stands for a period of leadership
 	retryAt time.Time
 }
 
@@ -43,7 +44,7 @@ func (h *triggerHandlers) inherit(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), inheritTimeout)
 	defer cancel()
 	calls, since, err := h.readJournals(ctx)
-	own := h.output.Newest(activity.MaxCalls, func(*triggers.Entry) bool { return true })
+	own := h.output.Newest(activity.MaxCalls, func(*calllog.Entry) bool { return true })
 	h.activity.Inherit(calls, own, since)
 	if err != nil {
 		h.logs.log.Debug("cannot read all calls of former leaders; retrying later", "err", err)
@@ -57,15 +58,15 @@ func (h *triggerHandlers) inherit(ctx context.Context) bool {
 // readJournals returns the newest calls of all functions, and the time from which none is missing.
 // With an error, it returns those that it could read.
 func (h *triggerHandlers) readJournals(ctx context.Context) (
-	all []triggers.Entry, since time.Time, err error,
+	all []calllog.Entry, since time.Time, err error,
 ) {
 	list, err := h.functions(ctx)
 	for i := 0; i < len(list) && ctx.Err() == nil; i++ {
 		t := &list[i]
 		text, failed := h.journalTail(ctx, t)
 		err = errors.Join(err, failed)
-		calls := triggers.ParseJournal(string(text), t.Name, t.Owner.UID)
-		calls = slices.DeleteFunc(calls, func(e triggers.Entry) bool {
+		calls := calllog.ParseJournal(string(text), t.Name, t.Owner.UID)
+		calls = slices.DeleteFunc(calls, func(e calllog.Entry) bool {
 			return e.Time.Add(e.Wall).After(time.Unix(0, h.clock()).Add(time.Minute))
 		})
 		if len(text) == journalTail && len(calls) > 0 && calls[0].Time.After(since) {
@@ -82,8 +83,8 @@ func (h *triggerHandlers) readJournals(ctx context.Context) (
 
 // journalTail returns the end of a function's journal, as far as that is its present owner's.
 func (h *triggerHandlers) journalTail(ctx context.Context, t *fs.Trigger) (text []byte, err error) {
-	for _, name := range []string{triggers.LogFile, "1.log"} {
-		a, err := h.files.Resolve(ctx, path.Join(triggers.LogDir, t.Name, name), false)
+	for _, name := range []string{calllog.LogFile, "1.log"} {
+		a, err := h.files.Resolve(ctx, path.Join(calllog.LogDir, t.Name, name), false)
 		if kind := fs.KindOf(err); kind == fs.KindNotFound || kind == fs.KindNotDir {
 			break
 		}

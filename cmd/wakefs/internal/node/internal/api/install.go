@@ -9,7 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/install"
 )
 
@@ -80,11 +80,11 @@ const deployerTimeout = 10 * time.Minute
 
 // awaitDeployer is Deployer.Settled, but gives up when the node stops leading.
 func (h *triggerHandlers) awaitDeployer(ctx context.Context) error {
-	return h.whileLeading(ctx, func(ctx context.Context, d *triggers.Deployer) error { return d.Settled(ctx) })
+	return h.whileLeading(ctx, func(ctx context.Context, d *deploy.Deployer) error { return d.Settled(ctx) })
 }
 
 // whileLeading repeats a wait for the deployer until it succeeds, or the node stops leading.
-func (h *triggerHandlers) whileLeading(ctx context.Context, wait func(context.Context, *triggers.Deployer) error) error {
+func (h *triggerHandlers) whileLeading(ctx context.Context, wait func(context.Context, *deploy.Deployer) error) error {
 	for deadline := time.Now().Add(deployerTimeout); time.Now().Before(deadline) && h.leading(); {
 		soon, cancel := context.WithTimeout(ctx, time.Second)
 		err := wait(soon, h.deployer())

@@ -16,7 +16,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/wire"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // ownLogs is the stream by which a node reads another's part of the function log. Its request is
@@ -29,14 +29,14 @@ const ownLogsWait = 2 * time.Second
 // logHandlers read the function log, which is spread over the current and former leaders.
 type logHandlers struct {
 	session fs.Meta
-	output  *triggers.Log
+	output  *calllog.Log
 	router  *metarouter.Router
 	peers   *peers.Set
 	log     *slog.Logger
 }
 
 // parseLogsRequest decodes a request and returns it with its filter.
-func parseLogsRequest(req []byte) (q admin.LogsRequest, match func(*triggers.Entry) bool, err error) {
+func parseLogsRequest(req []byte) (q admin.LogsRequest, match func(*calllog.Entry) bool, err error) {
 	if err := json.Unmarshal(req, &q); err != nil {
 		return q, nil, fs.E("call", fs.KindInvalid, "", err)
 	}
@@ -44,7 +44,7 @@ func parseLogsRequest(req []byte) (q admin.LogsRequest, match func(*triggers.Ent
 	if err != nil {
 		return q, nil, fs.E("logs", fs.KindInvalid, "", err)
 	}
-	return q, func(e *triggers.Entry) bool {
+	return q, func(e *calllog.Entry) bool {
 		ofFunction := q.Trigger == "" || e.Trigger == q.Trigger
 		hasResult := !q.Failed || slices.Contains(failures, e.Result)
 		if !ofFunction || !hasResult || !ofInvocation(e, q.Invocation) || e.Time.Before(q.Since) {
@@ -56,20 +56,20 @@ func parseLogsRequest(req []byte) (q admin.LogsRequest, match func(*triggers.Ent
 }
 
 // ofInvocation reports whether an entry is about an invocation. The ID 0 matches all entries.
-func ofInvocation(e *triggers.Entry, id uint64) bool {
+func ofInvocation(e *calllog.Entry, id uint64) bool {
 	return id == 0 || e.Invocation == id || slices.Contains(e.Batch, id)
 }
 
 // gather returns the matching entries of all nodes in the order they were written, and the number
 // of this node's next entry.
 func (h *logHandlers) gather(ctx context.Context, q admin.LogsRequest,
-	match func(*triggers.Entry) bool,
-) (list []triggers.Entry, next uint64) {
+	match func(*calllog.Entry) bool,
+) (list []calllog.Entry, next uint64) {
 	list, next = h.search(q, match)
 	q.Follow = false
 	var mu sync.Mutex // guards list
 	h.askOthers(ctx, func(ctx context.Context, node *wire.Admin) error {
-		var theirs []triggers.Entry
+		var theirs []calllog.Entry
 		err := ownLogs.Each(ctx, node, q, func(e admin.Entry) error {
 			theirs = append(theirs, e.Entry)
 			return nil
@@ -87,7 +87,7 @@ func (h *logHandlers) gather(ctx context.Context, q admin.LogsRequest,
 }
 
 // search returns the matching entries of this node, and the number of its next entry.
-func (h *logHandlers) search(q admin.LogsRequest, match func(*triggers.Entry) bool) ([]triggers.Entry, uint64) {
+func (h *logHandlers) search(q admin.LogsRequest, match func(*calllog.Entry) bool) ([]calllog.Entry, uint64) {
 	list, next, err := h.output.Search(q.Trigger, q.Last, match)
 	if err != nil {
 		h.log.Warn("cannot read a file of the function log; its entries are left out", "err", err)
@@ -96,9 +96,9 @@ func (h *logHandlers) search(q admin.LogsRequest, match func(*triggers.Entry) bo
 }
 
 // newestOf sorts the entries of several nodes, and returns what a search for the last n would.
-func newestOf(list []triggers.Entry, n int) []triggers.Entry {
-	slices.SortStableFunc(list, func(a, b triggers.Entry) int { return a.Time.Add(a.Wall).Compare(b.Time.Add(b.Wall)) })
-	found := triggers.Found{Last: n}
+func newestOf(list []calllog.Entry, n int) []calllog.Entry {
+	slices.SortStableFunc(list, func(a, b calllog.Entry) int { return a.Time.Add(a.Wall).Compare(b.Time.Add(b.Wall)) })
+	found := calllog.Found{Last: n}
 	for i := range slices.Backward(list) {
 		if !found.Add(&list[i]) {
 			break
@@ -153,7 +153,7 @@ func (h *logHandlers) logsHere(_ context.Context, req []byte, w io.Writer) error
 }
 
 // failures are the results that LogsRequest.Failed selects.
-var failures = []string{triggers.ResultFailed, triggers.ResultDead, triggers.ResultRefused}
+var failures = []string{calllog.ResultFailed, calllog.ResultDead, calllog.ResultRefused}
 
 // triggerLogs streams entries of the function log.
 func (h *triggerHandlers) triggerLogs(ctx context.Context, req []byte, w io.Writer) error {
@@ -164,7 +164,7 @@ func (h *triggerHandlers) triggerLogs(ctx context.Context, req []byte, w io.Writ
 	if q.Trigger != "" {
 		if _, err := h.findSaved(ctx, q.Trigger); err != nil {
 			last := admin.LogsRequest{Trigger: q.Trigger, Last: 1}
-			if entries, _ := h.logs.search(last, func(*triggers.Entry) bool { return true }); len(entries) == 0 {
+			if entries, _ := h.logs.search(last, func(*calllog.Entry) bool { return true }); len(entries) == 0 {
 				return err
 			}
 		}

@@ -6,8 +6,9 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/install"
+	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -16,7 +17,7 @@ import (
 func (h *triggerHandlers) needs(p *install.Plan) (list []string) {
 	allowed := h.grants.Settings().HTTP
 	isDenied := func(prefix string) bool {
-		return !slices.Contains(allowed, triggers.Public) && !install.PrefixesContain(allowed, prefix)
+		return !slices.Contains(allowed, run.Public) && !install.PrefixesContain(allowed, prefix)
 	}
 	switch command := admin.CommandLine("function", "allow", p.Name); {
 	case slices.ContainsFunc(p.Spec.HTTP, isDenied):
@@ -26,7 +27,7 @@ func (h *triggerHandlers) needs(p *install.Plan) (list []string) {
 	}
 
 	for _, name := range p.Spec.Secrets {
-		readable := func(s triggers.SecretInfo) bool { return s.Name == name && (p.Owner == 0 || s.Owner == p.Owner) }
+		readable := func(s run.SecretInfo) bool { return s.Name == name && (p.Owner == 0 || s.Owner == p.Owner) }
 		if !slices.ContainsFunc(h.secrets().List(), readable) {
 			list = append(list, fmt.Sprintf("wakefs secret add %s --owner %d", name, p.Owner))
 		}
@@ -46,11 +47,11 @@ func (h *triggerHandlers) stranded(ctx context.Context, p *install.Plan) (n int)
 	inside := func(file string) bool {
 		return slices.ContainsFunc(folders, func(folder string) bool { return script.Within(file, folder) })
 	}
-	planned := triggers.Registration(&script.Program{Spec: p.Spec})
+	planned := registry.Registration(&script.Program{Spec: p.Spec})
 	for _, inv := range waiting {
 		e := &inv.Event
 		isOutside := p.Spec.Confined() && e.Path != "" && !inside(e.Path) && (e.OldPath == "" || !inside(e.OldPath))
-		if isOutside || !triggers.Selects(&planned, e) {
+		if isOutside || !registry.Selects(&planned, e) {
 			n++
 		}
 	}

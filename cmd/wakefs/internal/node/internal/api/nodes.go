@@ -16,7 +16,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/meta"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/dispatch"
 )
 
 // nodeHandlers serve `wakefs node` and `wakefs explain`. They run on the leader.
@@ -27,7 +27,7 @@ type nodeHandlers struct {
 	trust      *trust.Authority
 	peers      *peers.Set
 	reporter   *reporter
-	dispatcher func() *triggers.Dispatcher
+	dispatcher func() *dispatch.Dispatcher
 	clock      func() int64
 }
 

@@ -14,7 +14,11 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/meta"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/deploy"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
+	"github.com/wakefs/wakefs/triggers/dispatch/passes"
+	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 )
 
 // maxDead is how many dead letters are listed at once.
@@ -72,7 +76,7 @@ func (h *triggerHandlers) dropWaiting(ctx context.Context, name string) (total u
 		return 0, err
 	}
 
-	total, err = triggers.DropWaiting(ctx, h.session, name, h.clock)
+	total, err = registry.SkipWaiting(ctx, h.session, name, h.clock)
 	for _, p := range ended {
 		total += p.Canceled
 	}
@@ -159,7 +163,7 @@ func (h *triggerHandlers) triggerWaiting(ctx context.Context, q admin.WaitingReq
 	underway := d.Underway()
 	l.Unrunnable = make(map[string]string)
 	describe := func(inv *admin.Invocation) (keep bool) {
-		if triggers.IsWatch(inv.Trigger) {
+		if registry.IsWatch(inv.Trigger) {
 			return false
 		}
 		if u, ok := underway[inv.ID]; ok {
@@ -190,7 +194,7 @@ func (h *triggerHandlers) unqueued(ctx context.Context, name string) (n uint64) 
 
 // unrunnable returns why no node can run a function, or "".
 func (h *triggerHandlers) unrunnable(name string) string {
-	return triggers.FindWait(h.dispatcher().Waits(name), triggers.WaitGrant).Detail
+	return wait.Find(h.dispatcher().Waits(name), wait.Grant).Detail
 }
 
 func (h *triggerHandlers) triggerCancel(ctx context.Context, q admin.CancelRequest) (int, error) {
@@ -200,7 +204,7 @@ func (h *triggerHandlers) triggerCancel(ctx context.Context, q admin.CancelReque
 	return h.dispatcher().Cancel(ctx, q.Trigger, q.IDs)
 }
 
-func (h *triggerHandlers) cancelPasses(ctx context.Context, q admin.CancelPassesRequest) (admin.List[triggers.PassProgress], error) {
+func (h *triggerHandlers) cancelPasses(ctx context.Context, q admin.CancelPassesRequest) (admin.List[passes.Progress], error) {
 	t, err := h.findSaved(ctx, q.Trigger)
 	if err != nil {
 		return nil, err
@@ -267,14 +271,14 @@ func (h *triggerHandlers) awaitIdle(ctx context.Context, q admin.WaitRequest) (e
 func (h *triggerHandlers) busyWith(ctx context.Context, q *admin.WaitRequest, closing closingFiles) (string, error) {
 	name, file := q.Trigger, string(q.File)
 	if err := h.deployer().Settled(ctx); err != nil {
-		return "scripts in " + triggers.Dir, err
+		return "scripts in " + deploy.Dir, err
 	}
 	if name != "" {
 		t, err := h.find(ctx, name)
 		if err != nil {
 			return "", err
 		}
-		if triggers.IsMissing(&t) {
+		if registry.IsMissing(&t) {
 			return "", errMissing("function wait", name)
 		}
 	}
@@ -330,7 +334,7 @@ func (h *triggerHandlers) whyBusy(ctx context.Context, name string) (string, err
 	}
 
 	d := h.dispatcher()
-	if w := triggers.FindWait(d.Waits(name), triggers.WaitGrant, triggers.WaitOutage); w.Cause != "" {
+	if w := wait.Find(d.Waits(name), wait.Grant, wait.Outage); w.Cause != "" {
 		return " (" + w.Text() + ")", nil
 	}
 
@@ -342,5 +346,5 @@ func (h *triggerHandlers) whyBusy(ctx context.Context, name string) (string, err
 		return "", nil
 	}
 	why, _, _ := strings.Cut(d.WaitsOf(&oldest[0])[0].Text(), "\n")
-	return " (" + string(triggers.AppendPrintable(nil, []byte(why))) + ")", nil
+	return " (" + string(calllog.AppendPrintable(nil, []byte(why))) + ")", nil
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -14,7 +14,7 @@ import (
 // addRecall adds to a function's row that it runs a sample which can lose data. That goes by the
 // live version, and not by the lock, which a rollback leaves as it is.
 func (h *triggerHandlers) addRecall(ctx context.Context, row *admin.Function, t *fs.Trigger) error {
-	if t.Version == "" || triggers.IsMissing(t) {
+	if t.Version == "" || registry.IsMissing(t) {
 		return nil
 	}
 	sample, err := h.recalls.sampleOf(ctx, h.session, t)

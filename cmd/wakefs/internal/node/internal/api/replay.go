@@ -9,7 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/meta"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -39,7 +39,7 @@ func (h *undoHandlers) replayFor(ctx context.Context, q *admin.UndoRequest) *met
 func (h *undoHandlers) replayRefusal(ctx context.Context, q *admin.UndoRequest, trigger, version string) (string, error) {
 	t, err := h.triggers.find(ctx, trigger)
 	switch {
-	case fs.KindOf(err) == fs.KindNotFound || err == nil && (t.Version == "" || triggers.IsMissing(&t)):
+	case fs.KindOf(err) == fs.KindNotFound || err == nil && (t.Version == "" || registry.IsMissing(&t)):
 		return "its function is gone", nil
 	case err != nil:
 		return "", err
@@ -80,7 +80,7 @@ func (h *undoHandlers) awaitTurn(ctx context.Context, trigger string, first, las
 			return err
 		}
 		t, err := h.triggers.find(ctx, trigger)
-		if err != nil || t.Disabled || triggers.IsMissing(&t) {
+		if err != nil || t.Disabled || registry.IsMissing(&t) {
 			return err
 		}
 		if err := fs.Sleep(ctx, pause); err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/stall"
 	"github.com/wakefs/wakefs/meta"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy"
 )
 
 // reportCall is the call that returns a report. A node serves it while it starts, and without a
@@ -64,7 +64,7 @@ type report struct {
 	History *admin.HistoryState `json:"history,omitempty"`
 	Offsite *admin.Offsite      `json:"offsite,omitempty"`
 	// Rights lists the functions whose next save would have other rights. Only the leader sends it.
-	Rights []triggers.RightsChange `json:"rights,omitempty"`
+	Rights []deploy.RightsChange `json:"rights,omitempty"`
 	// Roles holds the admin.Meta constants by member name. Only the leader sends it.
 	Roles map[string]string `json:"roles,omitempty"`
 	// Silent lists the members that do not respond to it. Only the leader sends it.
@@ -98,7 +98,7 @@ type reporter struct {
 	scrubber  *scrub.Scrubber
 	offsite   *offsite.Service
 	running   func() int
-	rights    func() []triggers.RightsChange
+	rights    func() []deploy.RightsChange
 	disks     *disks.Local
 	copier    Copier
 	local     *localProbe

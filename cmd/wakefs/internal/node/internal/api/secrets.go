@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/run"
 )
 
 // secretHandlers serve `wakefs secret`.
 type secretHandlers struct {
-	secrets func() *triggers.Secrets
+	secrets func() *run.Secrets
 	clock   func() int64
 }
 
@@ -18,7 +18,7 @@ func (h *secretHandlers) secretSet(_ context.Context, q admin.SecretRequest) (st
 	return struct{}{}, h.secrets().Set(q.Name, q.Value, q.Owner, time.Unix(0, h.clock()))
 }
 
-func (h *secretHandlers) secretList(context.Context, struct{}) ([]triggers.SecretInfo, error) {
+func (h *secretHandlers) secretList(context.Context, struct{}) ([]run.SecretInfo, error) {
 	return h.secrets().List(), nil
 }
 

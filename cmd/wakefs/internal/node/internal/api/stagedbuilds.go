@@ -10,7 +10,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -140,7 +140,7 @@ func (h *triggerHandlers) buildsFor() func(context.Context, string, *script.Buil
 			return nil, err
 		}
 		content, err := h.deployer().StoredBuild(ctx, name, b)
-		if errors.Is(err, triggers.ErrNoBuild) {
+		if errors.Is(err, deploy.ErrNoBuild) {
 			return nil, errNotStaged
 		}
 		return content, err

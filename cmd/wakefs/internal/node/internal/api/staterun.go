@@ -11,7 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/dispatch/passes"
 )
 
 // This file runs a function on the files whose records say so. `run --state`, `run --missing`,
@@ -193,7 +193,7 @@ func (m *stateRun) visit(ctx context.Context, o *fs.Outcome) (err error) {
 
 // add runs a file that has been chosen, or counts it as left out.
 func (m *stateRun) add(ctx context.Context, o *fs.Outcome) error {
-	entry := triggers.PassEntry{Path: o.Path, Attr: &o.Attr}
+	entry := passes.Entry{Path: o.Path, Attr: &o.Attr}
 	arrival := entry.Arrival(m.h.clock())
 	arrival.Pass, arrival.Selector, arrival.FromJob = fs.PassOfOne, fs.ByRule, true
 	next := rerun{fs.Pre{Kind: fs.PreVersion, Ino: o.Attr.Ino, Version: o.Attr.Version}, &fs.Enqueue{Trigger: m.t.Name, Event: arrival}}

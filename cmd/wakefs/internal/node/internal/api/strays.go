@@ -10,7 +10,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/dispatch/passes"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -99,7 +99,7 @@ func concerns(t *fs.Trigger, s *fs.Stray) bool {
 	}
 
 	excludes := func(glob string) bool { return glob != script.Temporary && doublestar.MatchUnvalidated(glob, s.Path) }
-	isAbove := func(glob string) bool { return script.Within(s.Path, triggers.PassBase(glob)) }
+	isAbove := func(glob string) bool { return script.Within(s.Path, passes.Base(glob)) }
 	return slices.ContainsFunc(t.On, func(m fs.Match) bool {
 		if s.Cause == fs.StrayLoneMate || s.Cause == fs.StrayLate && !slices.ContainsFunc(m.Not, excludes) {
 			return len(m.Needs) > 0

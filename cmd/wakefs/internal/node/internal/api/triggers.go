@@ -15,8 +15,12 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/meta"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/deploy"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
+	"github.com/wakefs/wakefs/triggers/dispatch"
 	"github.com/wakefs/wakefs/triggers/install"
+	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -24,17 +28,17 @@ import (
 type triggerHandlers struct {
 	session    fs.Meta
 	files      *client.Client
-	output     *triggers.Log
+	output     *calllog.Log
 	logs       *logHandlers
 	activity   *activity.Record
-	dispatcher func() *triggers.Dispatcher
-	deployer   func() *triggers.Deployer
+	dispatcher func() *dispatch.Dispatcher
+	deployer   func() *deploy.Deployer
 	held       func() ([]meta.HeldFile, error)
 	clock      func() int64
 	installer  install.Installer // as root
 	installing *nameLocks
 	staged     *stagedBuilds
-	secrets    func() *triggers.Secrets
+	secrets    func() *run.Secrets
 	grants     *grants.Store
 	leading    func() bool
 
@@ -50,7 +54,7 @@ type triggerHandlers struct {
 // of its script.
 func (h *triggerHandlers) functions(ctx context.Context) ([]fs.Trigger, error) {
 	list, err := h.session.Triggers(ctx)
-	list = slices.DeleteFunc(list, func(t fs.Trigger) bool { return triggers.IsWatch(t.Name) && t.Source == 0 })
+	list = slices.DeleteFunc(list, func(t fs.Trigger) bool { return registry.IsWatch(t.Name) && t.Source == 0 })
 	for i := range list {
 		if t := &list[i]; t.Version == "" && t.Source != 0 {
 			if a, err := h.session.GetAttr(ctx, t.Source); err == nil { // else it has just been removed
@@ -116,8 +120,8 @@ func (h *triggerHandlers) rejectedInARow(t *fs.Trigger) (uint64, error) {
 
 func (h *triggerHandlers) rowOf(ctx context.Context, t *fs.Trigger) admin.Function {
 	r := admin.Function{
-		Name: t.Name, Version: t.Version, State: functionState(t), Refused: triggers.Refusal(t), Owner: t.Owner.UID,
-		Deployed: time.Unix(0, t.Deployed), Missing: triggers.IsMissing(t),
+		Name: t.Name, Version: t.Version, State: functionState(t), Refused: registry.Refusal(t), Owner: t.Owner.UID,
+		Deployed: time.Unix(0, t.Deployed), Missing: registry.IsMissing(t),
 		Queued: t.Stats.Queued, Done: t.Stats.Done, Failed: t.Stats.Failed, Dead: t.Stats.Dead, Backlog: t.Stats.Backlog,
 		Rejected: t.Stats.Rejected, Lost: t.Stats.Lost,
 	}
@@ -126,7 +130,7 @@ func (h *triggerHandlers) rowOf(ctx context.Context, t *fs.Trigger) admin.Functi
 	}
 	r.SetWaits(h.dispatcher().Waits(t.Name), time.Unix(0, h.clock()))
 	r.Unfinished = h.countUnfinished(ctx, t)
-	r.On = triggers.RuleTexts(t)
+	r.On = registry.RuleTexts(t)
 	r.Unselected = h.dispatcher().Unselected(t)
 	r.Stepping = h.dispatcher().Stepping(t.Name)
 	r.Passes, _ = h.dispatcher().Passes(ctx, t.Name) // the Feeder logs a failure to read them
@@ -159,7 +163,7 @@ func functionState(t *fs.Trigger) string {
 	switch {
 	case t.Disabled:
 		return admin.StateDisabled
-	case triggers.IsMissing(t):
+	case registry.IsMissing(t):
 		return admin.StateMissing
 	case t.Version == "":
 		return admin.StateRefused
@@ -201,7 +205,7 @@ func (h *triggerHandlers) nextOf(t *fs.Trigger) time.Time {
 	if err != nil {
 		return time.Time{}
 	}
-	last := triggers.SchedulePosition(t)
+	last := registry.SchedulePosition(t)
 	next := s.Next(time.Unix(0, last))
 	// The dispatcher may have rewound the schedule, or skipped a time.
 	if last > h.clock() || next.UnixNano() < h.clock() {
@@ -309,7 +313,7 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 	}
 	d.ImageOnNodes = h.dispatcher().ImageOnNodes(t.Name)
 	d.Installed, _ = h.installer.Origin(ctx, &t, d.Files) // the rest is worth showing without it
-	if triggers.HasScript(&t) {
+	if registry.HasScript(&t) {
 		if d.Script, err = h.session.Path(ctx, t.Source); err != nil && fs.KindOf(err) != fs.KindNotFound {
 			return d, err
 		}
@@ -318,7 +322,7 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 		return d, nil
 	}
 	entries, _ := h.logs.gather(ctx, admin.LogsRequest{Trigger: t.Name, Last: 10},
-		func(e *triggers.Entry) bool { return e.Trigger == t.Name })
+		func(e *calllog.Entry) bool { return e.Trigger == t.Name })
 	slices.Reverse(entries)
 	d.Recent = pageOfEntries(entries)
 	slices.Reverse(d.Recent)
@@ -354,8 +358,8 @@ func (h *triggerHandlers) triggerRemove(ctx context.Context, q admin.FunctionReq
 		return none, err
 	}
 	tx := &fs.Tx{Time: h.clock()}
-	if triggers.HasScript(&t) {
-		if from, err := h.session.GetXattr(ctx, t.Source, triggers.PublishedAttr); err == nil {
+	if registry.HasScript(&t) {
+		if from, err := h.session.GetXattr(ctx, t.Source, deploy.PublishedAttr); err == nil {
 			return none, fs.Errorf("rm", fs.KindInvalid, t.Name, "its script is published from %s: remove it there", from)
 		}
 		p, err := h.session.Path(ctx, t.Source)
@@ -374,7 +378,7 @@ func (h *triggerHandlers) triggerRemove(ctx context.Context, q admin.FunctionReq
 	if err := h.deployer().Unregister(ctx, h.session, t.Name, tx); err != nil {
 		return none, err
 	}
-	logged := h.output.Add(triggers.Entry{Time: time.Now(), Trigger: t.Name, Result: triggers.ResultRemoved})
+	logged := h.output.Add(calllog.Entry{Time: time.Now(), Trigger: t.Name, Result: calllog.ResultRemoved})
 	return none, errors.Join(h.dispatcher().Refresh(ctx), logged)
 }
 
@@ -386,7 +390,7 @@ func (h *triggerHandlers) unlinkScript(ctx context.Context, tx *fs.Tx, p string,
 		return err
 	}
 	tx.Pre = append(tx.Pre, fs.Pre{Kind: fs.PreEntry, Ino: dir.Ino, Name: path.Base(p), Child: main})
-	ops, err := triggers.Removal(ctx, h.files, p)
+	ops, err := deploy.Removal(ctx, h.files, p)
 	tx.Ops = append(tx.Ops, ops...)
 	return err
 }

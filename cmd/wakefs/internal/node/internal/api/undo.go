@@ -11,7 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/meta"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
 )
 
 // undoHandlers serve `wakefs undo`, `function undo` and `log`. They run on the leader.
@@ -175,7 +175,7 @@ func (h *undoHandlers) checkUndo(ctx context.Context, q *admin.UndoRequest) (run
 			"--again needs another live version, or the same would happen again; "+
 				"save a corrected script, or run `wakefs function rollback %s`", q.Trigger)
 	}
-	return run, current && !t.Disabled && !triggers.IsMissing(&t), err
+	return run, current && !t.Disabled && !registry.IsMissing(&t), err
 }
 
 func (h *undoHandlers) storedVersion(ctx context.Context, q *admin.UndoRequest) (string, error) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
 )
 
 // A version gets only the files that its own rules select. The events of other files are dropped
@@ -17,7 +17,7 @@ type liveRules []fs.Trigger
 
 func (l liveRules) Selects(trigger string, e *fs.Event) bool {
 	i := slices.IndexFunc(l, func(t fs.Trigger) bool { return t.Name == trigger })
-	return i < 0 || triggers.Selects(&l[i], e)
+	return i < 0 || registry.Selects(&l[i], e)
 }
 
 // unselectedByRollback serves "trigger.rollback-drops".
@@ -26,7 +26,7 @@ func (h *triggerHandlers) unselectedByRollback(ctx context.Context, q admin.Func
 	if err != nil {
 		return 0, err
 	}
-	return triggers.CountUnselected(ctx, h.session, &next)
+	return registry.CountUnselected(ctx, h.session, &next)
 }
 
 // unselectedLetters serves "trigger.retry-drops".
@@ -45,7 +45,7 @@ func (h *triggerHandlers) unselectedLetters(ctx context.Context, q admin.Requeue
 
 		for _, letter := range invocations(page) {
 			isRetried := slices.Contains(q.IDs, letter.ID) || (len(q.IDs) == 0 && !letter.Unfinished())
-			if isRetried && !triggers.Selects(&t, &letter.Event) {
+			if isRetried && !registry.Selects(&t, &letter.Event) {
 				n++
 			}
 		}

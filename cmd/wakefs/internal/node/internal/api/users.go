@@ -11,7 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/account"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy"
 )
 
 // userHandlers serve `wakefs user`, on any node.
@@ -26,7 +26,7 @@ type userHandlers struct {
 const followAccountsCall = "trigger.accounts"
 
 func (h *triggerHandlers) followAccounts(ctx context.Context, _ struct{}) (struct{}, error) {
-	follow := func(ctx context.Context, d *triggers.Deployer) error { return d.FollowAccounts(ctx) }
+	follow := func(ctx context.Context, d *deploy.Deployer) error { return d.FollowAccounts(ctx) }
 	return struct{}{}, h.whileLeading(ctx, follow)
 }
 

@@ -8,7 +8,9 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/deploy"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
 )
 
 // triggerRollback makes the requested version live, or by default one that was saved before the
@@ -28,7 +30,7 @@ func (h *triggerHandlers) planRollback(ctx context.Context, q admin.FunctionRequ
 	if err != nil {
 		return none, err
 	}
-	if !triggers.HasScript(&t) && triggers.IsMissing(&t) {
+	if !registry.HasScript(&t) && registry.IsMissing(&t) {
 		return none, errMissing("rollback", t.Name)
 	}
 	versions, err := h.session.TriggerVersions(ctx, t.Name)
@@ -44,7 +46,7 @@ func (h *triggerHandlers) planRollback(ctx context.Context, q admin.FunctionRequ
 	if err != nil {
 		return none, err
 	}
-	if err := triggers.MayRollBack(&t, h.withOwner(ctx, t.Name, versions, want)); err != nil {
+	if err := deploy.MayRollBack(&t, h.withOwner(ctx, t.Name, versions, want)); err != nil {
 		return none, err
 	}
 	if err := h.deployer().CheckStoredBuild(ctx, t.Name, want); err != nil {
@@ -54,7 +56,7 @@ func (h *triggerHandlers) planRollback(ctx context.Context, q admin.FunctionRequ
 	if err != nil {
 		return none, err
 	}
-	return triggers.Rollback(&t, want, src, h.clock())
+	return deploy.Rollback(&t, want, src, h.clock())
 }
 
 // revoke commits op after the operations in first, and returns how many calls it has stopped.
@@ -74,11 +76,11 @@ func (h *triggerHandlers) withOwner(
 	if v.HasOwner {
 		return v
 	}
-	deployed := func(e *triggers.Entry) bool {
-		return e.Trigger == name && e.Result == triggers.ResultDeployed && e.Version == want && e.Owner != nil
+	deployed := func(e *calllog.Entry) bool {
+		return e.Trigger == name && e.Result == calllog.ResultDeployed && e.Version == want && e.Owner != nil
 	}
 	// Other nodes filter by the request alone. A deployment has the path of its script.
-	entries, _ := h.logs.gather(ctx, admin.LogsRequest{Trigger: name, Grep: "^" + triggers.Dir + "/"}, deployed)
+	entries, _ := h.logs.gather(ctx, admin.LogsRequest{Trigger: name, Grep: "^" + deploy.Dir + "/"}, deployed)
 	for i := range entries {
 		if deployed(&entries[i]) {
 			v.Owner, v.HasOwner = *entries[i].Owner, true

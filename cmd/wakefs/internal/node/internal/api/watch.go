@@ -9,19 +9,20 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
+	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 // watchHandlers serve `wakefs watch`.
 type watchHandlers struct {
 	session     fs.Meta
-	watches     func() *triggers.Watches
+	watches     func() *watch.Watches
 	mountPoint  string
 	awaitCaches func(context.Context) error // see meta.Node.AwaitCaches
 }
 
 // watch returns the next events, once every mount shows what they report.
-func (h *watchHandlers) watch(ctx context.Context, q triggers.WatchRequest) (a admin.WatchAnswer, err error) {
+func (h *watchHandlers) watch(ctx context.Context, q watch.WatchRequest) (a admin.WatchAnswer, err error) {
 	a.Events, err = h.watches().Next(ctx, q)
 	if err == nil && len(a.Events) > 0 {
 		err = h.awaitCaches(ctx)
@@ -38,12 +39,12 @@ func (h *watchHandlers) watchList(ctx context.Context, _ struct{}) ([]admin.Watc
 	list := []admin.Watch{}
 	for i := range registered {
 		t := &registered[i]
-		name, ok := triggers.NamedWatch(t)
+		name, ok := registry.NamedWatch(t)
 		if !ok {
 			continue
 		}
-		w := admin.Watch{Name: name, On: strings.Join(triggers.RuleTexts(t), "; "), Waiting: t.Stats.Backlog, Dead: t.Stats.Dead}
-		if w.Holder, err = triggers.WatchHolderOf(ctx, h.session, t.Name); err != nil {
+		w := admin.Watch{Name: name, On: strings.Join(registry.RuleTexts(t), "; "), Waiting: t.Stats.Backlog, Dead: t.Stats.Dead}
+		if w.Holder, err = watch.HolderOf(ctx, h.session, t.Name); err != nil {
 			return nil, err
 		}
 
@@ -84,7 +85,7 @@ func (h *watchHandlers) withMountPoint(next call) call {
 func (h *statusHandlers) watchLetters(ctx context.Context) (list []admin.Watch, err error) {
 	registered, err := h.session.Triggers(ctx)
 	for i := range registered {
-		if name, ok := triggers.NamedWatch(&registered[i]); ok {
+		if name, ok := registry.NamedWatch(&registered[i]); ok {
 			list = append(list, admin.Watch{Name: name, Dead: registered[i].Stats.Dead})
 		}
 	}

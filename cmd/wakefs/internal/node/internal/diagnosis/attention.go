@@ -8,7 +8,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 )
 
 // lowShare is the divisor for the part of the space below which the free space is low. The cleaner
@@ -103,7 +104,7 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 	waiting := count(f.Backlog, "event waits", "events wait")
 	enabled := f.State != admin.StateDisabled
 
-	retrying := enabled && f.Backlog > 0 && f.Pace != nil && f.Pace.Last == triggers.ResultFailed
+	retrying := enabled && f.Backlog > 0 && f.Pace != nil && f.Pace.Last == calllog.ResultFailed
 	switch {
 	case f.Unfinished > 0:
 		what := "holds back " + count(f.Unfinished, "unfinished file", "unfinished files")
@@ -135,21 +136,21 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 
 	switch w := f.FirstWait(); {
 	case !enabled:
-	case w.Cause == triggers.WaitNoScript && f.Backlog > 0:
+	case w.Cause == wait.NoScript && f.Backlog > 0:
 		add(admin.WarningFunctionWaits, "has no script, and "+waiting,
 			"save the script again, or run", "function", "remove", f.Name)
-	case w.Cause == triggers.WaitNoScript:
-	case w.Cause == triggers.WaitGrant:
+	case w.Cause == wait.NoScript:
+	case w.Cause == wait.Grant:
 		add(admin.WarningFunctionWaits, "cannot run, and "+waiting, w.Text())
-	case w.Cause == triggers.WaitOutage:
+	case w.Cause == wait.Outage:
 		add(admin.WarningFunctionWaits, "waits for a server: "+w.Text(),
 			"it goes on when the server is back; for details run", "function", "waiting", f.Name)
 	// Each upload that breaks off begins a new wait, and none of them ends by itself.
-	case f.Postponed < longPostponement.Seconds() && w.Cause != triggers.WaitUnfinishedFile:
+	case f.Postponed < longPostponement.Seconds() && w.Cause != wait.UnfinishedFile:
 	case w.Cause.OfFile():
 		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
 			"complete that file, or drop the event; for all that wait, run", "function", "waiting", f.Name)
-	case w.Cause == triggers.WaitLock:
+	case w.Cause == wait.Lock:
 		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
 			"close the file there, or let the function's program open it read-only; for all that wait, run",
 			"function", "waiting", f.Name)

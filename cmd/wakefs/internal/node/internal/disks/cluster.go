@@ -20,7 +20,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/wire"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/run"
 )
 
 // Cluster holds all chunk servers: the node's own, and those of other nodes over the network. It
@@ -92,7 +92,7 @@ type remoteDisk struct{ fs.ShardStore }
 
 // Get implements fs.ShardStore.
 func (d remoteDisk) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
-	triggers.NoteRead(ctx, len(dst), false)
+	run.NoteRead(ctx, len(dst), false)
 	return d.ShardStore.Get(ctx, addr, off, dst)
 }
 

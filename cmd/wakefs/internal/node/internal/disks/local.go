@@ -14,7 +14,7 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/run"
 )
 
 // Local holds the chunk servers of this node. It implements fs.Servers.
@@ -248,7 +248,7 @@ type localDisk struct {
 
 // Get implements fs.ShardStore.
 func (d localDisk) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
-	triggers.NoteRead(ctx, len(dst), true)
+	run.NoteRead(ctx, len(dst), true)
 	return d.l.reads.measure(len(dst), func() error { return d.ShardStore.Get(ctx, addr, off, dst) })
 }
 

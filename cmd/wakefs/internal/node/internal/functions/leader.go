@@ -10,16 +10,20 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/peers"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/deploy"
+	"github.com/wakefs/wakefs/triggers/dispatch"
+	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 // leader is what runs during one period of leadership.
 type leader struct {
 	group      *lifecycle.Group
-	secrets    *triggers.Secrets
-	dispatcher *triggers.Dispatcher
-	deployer   *triggers.Deployer
-	watches    *triggers.Watches
+	secrets    *run.Secrets
+	dispatcher *dispatch.Dispatcher
+	deployer   *deploy.Deployer
+	watches    *watch.Watches
 	began      time.Time
 	ended      atomic.Bool // leadership was lost
 }
@@ -87,29 +91,32 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 		}
 	}
 	runs, scripts, logging := sessions[0], sessions[1], sessions[2]
-	if f.secrets, err = triggers.OpenSecrets(secretStore{&sv.o, groupCtx}); err != nil {
+	if f.secrets, err = run.OpenSecrets(secretStore{&sv.o, groupCtx}); err != nil {
 		return err
 	}
 	others := newRemoteNodes(&sv.o)
-	f.dispatcher = triggers.NewDispatcher(triggers.Options{
+	f.dispatcher = dispatch.NewDispatcher(dispatch.Options{
 		ID: sv.o.Peers.Self(), Name: sv.o.Peers.DisplayName(sv.o.Peers.Self(), peers.HostName(), sv.o.Peers.Addr()),
-		Near: others.localBytes, Accounts: sv.o.Accounts,
-		HTTP: sv.o.HTTP, Runnable: sv.o.Runnable, Secrets: f.secrets, Writing: sv.o.Writing, Feed: logging,
-		Meta: runs, Stripes: sv.o.Stripes, Pool: sv.o.Pool, Output: sv.o.Output, Clock: sv.o.Clock,
-		Log: sv.o.Log.With("part", "triggers"), Workers: sv.o.Workers, Window: sv.o.Window,
+		Options: run.Options{
+			Meta: runs, Stripes: sv.o.Stripes, Pool: sv.o.Pool, Clock: sv.o.Clock, Workers: sv.o.Workers,
+			Writing: sv.o.Writing, Accounts: sv.o.Accounts, HTTP: sv.o.HTTP, Secrets: f.secrets,
+			Runnable: sv.o.Runnable, Attention: sv.o.Attention, NodeUser: sv.o.User.UID,
+		},
+		Near: others.localBytes, Feed: logging, Output: sv.o.Output,
+		Log: sv.o.Log.With("part", "triggers"), Window: sv.o.Window,
 		Idle: sv.o.CPUIdle, Quiet: sv.o.Quiet, Busy: sv.o.Busy, OwnerLimits: sv.o.OwnerLimits, OwnerBudget: sv.o.OwnerBudget,
-		Attention: sv.o.Attention, NodeUser: sv.o.User.UID, Meter: sv.o.Meter, MetadataFull: sv.o.MetadataFull,
+		Meter: sv.o.Meter, MetadataFull: sv.o.MetadataFull,
 	})
 	folder := client.New(client.Options{Meta: scripts, Stripes: sv.o.Stripes, Clock: sv.o.Clock})
-	f.deployer = triggers.NewDeployer(folder, sv.o.Pool, f.dispatcher, sv.o.Output, sv.o.Clock,
-		sv.o.Log.With("part", "triggers"))
+	f.deployer = deploy.NewDeployer(folder, sv.o.Pool, dispatch.DeployerView{Dispatcher: f.dispatcher},
+		sv.o.Output, sv.o.Clock, sv.o.Log.With("part", "triggers"))
 	f.deployer.Upgraded, f.deployer.Drain, f.deployer.Self = sv.o.Upgraded, sv.o.Drain, sv.o.User
-	journal := triggers.NewJournal(client.New(client.Options{
+	journal := calllog.NewJournal(client.New(client.Options{
 		Meta: logging, Stripes: sv.o.Stripes, Clock: sv.o.Clock,
 		Ragged:  sv.o.Janitor.QueueCompaction,
 		Inlined: sv.o.Janitor.QueuePacking,
 	}), sv.o.User, sv.o.Output, sv.o.Log.With("part", "triggers"))
-	if f.watches, err = triggers.NewWatches(ctx, scripts, nil, sv.o.Clock); err != nil {
+	if f.watches, err = watch.NewWatches(ctx, scripts, nil, sv.o.Clock); err != nil {
 		return err
 	}
 	others.refresh(groupCtx, f.dispatcher)

@@ -43,7 +43,7 @@ const (
 )
 
 // localBytes estimates how many bytes of a call's files each node stores, by node ID. It implements
-// triggers.Options.Near.
+// dispatch.Options.Near.
 func (h *remoteNodes) localBytes(ctx context.Context, call []fs.Invocation) map[string]int64 {
 	l := h.placement.Load()
 	if l == nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/wire"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/dispatch"
+	"github.com/wakefs/wakefs/triggers/run"
 )
 
 // RunCall is the call by which the leader has another node execute a function. Only nodes may make
@@ -31,12 +32,12 @@ type follower struct {
 	group *lifecycle.Group
 
 	opening sync.Mutex
-	runner  atomic.Pointer[triggers.Runner] // nil before the first call
+	runner  atomic.Pointer[run.Runner] // nil before the first call
 }
 
 // followerRunner returns the follower's Runner, creating it on first use. Its session always goes
 // over the network, so it need not move when leadership does.
-func (sv *Service) followerRunner(ctx context.Context) (*triggers.Runner, error) {
+func (sv *Service) followerRunner(ctx context.Context) (*run.Runner, error) {
 	g := &sv.follower
 	if r := g.runner.Load(); r != nil {
 		return r, nil
@@ -46,7 +47,7 @@ func (sv *Service) followerRunner(ctx context.Context) (*triggers.Runner, error)
 	if r := g.runner.Load(); r != nil {
 		return r, nil
 	}
-	secrets, err := triggers.OpenSecrets(secretStore{&sv.o, g.group.Context()})
+	secrets, err := run.OpenSecrets(secretStore{&sv.o, g.group.Context()})
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +62,7 @@ func (sv *Service) followerRunner(ctx context.Context) (*triggers.Runner, error)
 		return nil
 	})
 	g.group.KeepAlive(s)
-	r := triggers.NewRunner(triggers.Options{
+	r := run.NewRunner(run.Options{
 		Meta: s, Stripes: sv.o.Stripes, Pool: sv.o.Pool, Clock: sv.o.Clock, Workers: sv.o.Workers, HTTP: sv.o.HTTP,
 		Runnable: sv.o.Runnable, Secrets: secrets, Accounts: sv.o.Accounts,
 		Attention: sv.o.Attention, NodeUser: sv.o.User.UID,
@@ -97,7 +98,7 @@ func newRemoteNodes(o *Options) *remoteNodes {
 }
 
 // run calls refresh periodically until ctx is canceled.
-func (h *remoteNodes) run(ctx context.Context, d *triggers.Dispatcher) error {
+func (h *remoteNodes) run(ctx context.Context, d *dispatch.Dispatcher) error {
 	defer func() {
 		for _, a := range h.clients {
 			a.Close()
@@ -115,7 +116,7 @@ func (h *remoteNodes) run(ctx context.Context, d *triggers.Dispatcher) error {
 
 // refresh passes the current nodes to the dispatcher. A node gets calls if its disks are reachable
 // and it is not being drained or removed.
-func (h *remoteNodes) refresh(ctx context.Context, d *triggers.Dispatcher) {
+func (h *remoteNodes) refresh(ctx context.Context, d *dispatch.Dispatcher) {
 	if len(h.clients) == 0 && !h.o.Router.Others() {
 		return
 	}
@@ -127,7 +128,7 @@ func (h *remoteNodes) refresh(ctx context.Context, d *triggers.Dispatcher) {
 	}
 	h.updatePlacement(&m)
 	loads := peers.Loads(&m)
-	var list []triggers.Peer
+	var list []dispatch.Peer
 	known := make(map[string]bool)
 	for _, o := range h.o.Router.Nodes() {
 		if o.ID == h.o.Peers.Self() || o.Addr == "" {
@@ -140,7 +141,7 @@ func (h *remoteNodes) refresh(ctx context.Context, d *triggers.Dispatcher) {
 		}
 		known[o.Addr] = true
 		load := loads[o.ID]
-		list = append(list, triggers.Peer{
+		list = append(list, dispatch.Peer{
 			ID: o.ID, Name: h.o.Peers.DisplayName(o.ID, o.Name, o.Addr), Well: load.Staying && !o.Leaving, Idle: load.Idle,
 			Ask: func(ctx context.Context, req []byte) ([]byte, error) { return a.Call(ctx, RunCall, req) },
 		})

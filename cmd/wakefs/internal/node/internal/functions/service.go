@@ -22,8 +22,14 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/trust"
-	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/deploy"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
+	"github.com/wakefs/wakefs/triggers/dispatch"
+	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/run/usage"
 	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 // Options configure a Service. All are required.
@@ -46,18 +52,18 @@ type Options struct {
 	Writing func(fs.Ino) bool // reports whether this node's mount has a file open for writing
 	User    fs.Cred           // owns the folders of the functions' logs
 
-	// Execution; see triggers.Options.
-	Pool        triggers.Pool
-	Output      *triggers.Log
-	Accounts    triggers.Accounts
-	HTTP        *triggers.Outbound
+	// Execution; see dispatch.Options.
+	Pool        run.Pool
+	Output      *calllog.Log
+	Accounts    registry.Accounts
+	HTTP        *run.Outbound
 	Runnable    func() []string // the programs that functions can run on this node
 	Workers     int
 	Window      int
 	OwnerLimits []fs.Limit
 	OwnerBudget fs.Budget
 	CPUIdle     func() float64
-	Meter       *triggers.Meter
+	Meter       *usage.Meter
 	Quiet       func() float64
 	Busy        func() bool
 	Attention   func(context.Context) ([]wake.Problem, error)
@@ -111,13 +117,13 @@ func (sv *Service) Running() (calls int) {
 
 // Dispatcher returns the dispatcher of the current or last leadership. Like Deployer, Secrets and
 // Watches, it may be called only after Leading has returned true.
-func (sv *Service) Dispatcher() *triggers.Dispatcher { return sv.leader.Load().dispatcher }
+func (sv *Service) Dispatcher() *dispatch.Dispatcher { return sv.leader.Load().dispatcher }
 
 // Deployer returns the deployer of the current or last leadership.
-func (sv *Service) Deployer() *triggers.Deployer { return sv.leader.Load().deployer }
+func (sv *Service) Deployer() *deploy.Deployer { return sv.leader.Load().deployer }
 
 // RightsChanges lists the functions whose next save would have other rights, if this node leads.
-func (sv *Service) RightsChanges() []triggers.RightsChange {
+func (sv *Service) RightsChanges() []deploy.RightsChange {
 	if !sv.Leading() {
 		return nil
 	}
@@ -128,7 +134,7 @@ func (sv *Service) RightsChanges() []triggers.RightsChange {
 func (sv *Service) HTTPPolicy() string { return sv.o.HTTP.Policy() }
 
 // Secrets returns the secrets as of the current or last leadership.
-func (sv *Service) Secrets() *triggers.Secrets { return sv.leader.Load().secrets }
+func (sv *Service) Secrets() *run.Secrets { return sv.leader.Load().secrets }
 
 // Watches returns the watches of the current or last leadership.
-func (sv *Service) Watches() *triggers.Watches { return sv.leader.Load().watches }
+func (sv *Service) Watches() *watch.Watches { return sv.leader.Load().watches }
