@@ -28,8 +28,8 @@ NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/u
   $(addprefix ./cmd/wakefs/internal/node/internal/,datadir diagnosis grants metrics offsite/repo) ./fs/sysmem \
   ./fs/testkit ./meta/internal/datadir ./meta/internal/history ./mount/s3/accesskey \
   ./mount/s3/internal/checksum ./triggers/hosttest ./triggers/install ./triggers/script/calc \
-  ./triggers/worker/engine $(addprefix ./triggers/,build/buildfile build/buildstore run/chain run/internal/fold \
-  run/internal/tail dispatch/internal/retry dispatch/wait internal/workspace)
+  ./triggers/worker/engine $(addprefix ./triggers/,build/buildfile build/buildstore run/internal/fold \
+  run/internal/tail dispatch/internal/retry internal/workspace) ./fs/funcapi/...
 
 .PHONY: race-all
 race-all: deps gcc programs build ## all packages with goroutines, and the simulation, under the race detector

@@ -24,6 +24,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/build/buildfile"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -63,7 +64,7 @@ func (r *Result) Attach(prog *script.Program) (*script.Program, error) {
 // patience is how long the compiler may run before the Log says so.
 const patience = 5 * time.Second
 
-// Run builds a function. An error in its source is of type script.Errors.
+// Run builds a function. An error in its source is of type funcapi.ScriptErrors.
 func Run(ctx context.Context, o Options) (r *Result, err error) {
 	if o.Log == nil {
 		o.Log = io.Discard
@@ -223,14 +224,14 @@ func (m *messages) Write(p []byte) (int, error) {
 // explain returns the error of a go command that has failed.
 func (m *messages) explain(cause error) error {
 	position := regexp.MustCompile(`^(?:\./)?([^\s:.][^:]*\.go):(\d+):(\d+): (.*)`)
-	var list script.Errors
+	var list funcapi.ScriptErrors
 	for _, text := range m.lines {
 		match := position.FindStringSubmatch(text)
 		switch {
 		case match != nil:
 			line, _ := strconv.Atoi(match[2]) // they are digits
 			column, _ := strconv.Atoi(match[3])
-			list = append(list, script.Error{File: match[1], Line: line, Col: column, Msg: match[4] + hint(match[4])})
+			list = append(list, funcapi.ScriptError{File: match[1], Line: line, Col: column, Msg: match[4] + hint(match[4])})
 		case len(list) > 0:
 			list[len(list)-1].Msg += "\n" + text
 		default:

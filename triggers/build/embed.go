@@ -13,7 +13,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // checkEmbedded refuses a //go:embed that takes more files in the author's folder than the version
@@ -31,7 +31,7 @@ func checkEmbedded(sources map[string]string, folder string) error {
 		for _, pattern := range embedPatterns(positions, name, sources[name]) {
 			if err := checkPattern(os.DirFS(folder), path.Dir(name), pattern.Arg, sources); err != nil {
 				at := positions.Position(pattern.Pos)
-				return script.Errors{{File: name, Line: at.Line, Col: at.Column, Msg: err.Error()}}
+				return funcapi.ScriptErrors{{File: name, Line: at.Line, Col: at.Column, Msg: err.Error()}}
 			}
 		}
 	}

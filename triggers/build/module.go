@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/mod/modfile"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -81,7 +82,7 @@ func useOwnModule(m *modfile.File) error {
 				return err
 			}
 		} else if leaves {
-			return script.Errors{{File: script.ModuleFile, Line: r.Syntax.Start.Line, Col: 1, Msg: fmt.Sprintf(
+			return funcapi.ScriptErrors{{File: script.ModuleFile, Line: r.Syntax.Start.Line, Col: 1, Msg: fmt.Sprintf(
 				"%s is replaced by %s, which is outside the function's folder; move it there, or require a version",
 				r.Old.Path, r.New.Path)}}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 )
 
@@ -61,15 +62,15 @@ func (j *Journal) Run(ctx context.Context) error {
 // WriteJournal appends the entries from number at onward to their functions' files, and returns the
 // next number.
 func WriteJournal(ctx context.Context, j *Journal, at uint64) (uint64, error) {
-	entries, next, _ := j.from.inMemory(at, func(*Entry) bool { return true })
+	entries, next, _ := j.from.inMemory(at, func(*funcapi.Entry) bool { return true })
 	var parts []*logPart
 	newest := make(map[string]*logPart) // by function
 	missed := next - at - uint64(len(entries))
 	for i := range entries {
 		e := &entries[i]
 		p := newest[e.Trigger]
-		if p == nil || e.owner != nil && (p.owner == nil || p.owner.UID != e.owner.UID) {
-			p = &logPart{function: e.Trigger, owner: e.owner}
+		if p == nil || e.Reader != nil && (p.owner == nil || p.owner.UID != e.Reader.UID) {
+			p = &logPart{function: e.Trigger, owner: e.Reader}
 			if missed > 0 {
 				p.text = fmt.Appendf(nil,
 					"… up to %d entries were skipped because they came too fast; the node's own log has them\n", missed)

@@ -14,78 +14,12 @@ import (
 
 	"gopkg.in/natefinch/lumberjack.v2"
 
-	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/calllog/internal/logstore"
 )
 
-// Entry records one attempt of a call, or one deployment.
-type Entry struct {
-	Time       time.Time `json:"time"`
-	Trigger    string    `json:"trigger"`
-	Version    string    `json:"version,omitempty"`
-	Invocation uint64    `json:"invocation,omitempty"` // 0 for a deployment
-	// all invocations of a batch; Invocation is the first
-	Batch   []uint64 `json:"batch,omitempty"`
-	Attempt uint32   `json:"attempt,omitempty"` // from 1
-	Event   string   `json:"event,omitempty"`
-	Path    string   `json:"path,omitempty"`
-	// the paths of a batch, in the order of Batch; Path is the first
-	Paths []string `json:"paths,omitempty"`
-	Chain []string `json:"chain,omitempty"`
-	// how many steps of its event came before it, and whether it has asked for another
-	Step  uint64 `json:"step,omitempty"`
-	Again bool   `json:"again,omitempty"`
-	// the events that it has given up on; Result is ResultDone all the same
-	Rejected []Rejection `json:"rejected,omitempty"`
-	// one of the constants below
-	Result string        `json:"result"`
-	Error  string        `json:"error,omitempty"`
-	Output string        `json:"output,omitempty"` // what the function printed and logged
-	Wall   time.Duration `json:"wall_ns,omitempty"`
-	CPU    time.Duration `json:"cpu_ns,omitempty"`
-	// from the event to the start of the attempt
-	Latency time.Duration `json:"latency_ns,omitempty"`
-	Memory  int64         `json:"memory,omitempty"`  // bytes, peak
-	Read    int64         `json:"read,omitempty"`    // bytes
-	Written int64         `json:"written,omitempty"` // bytes
-	Ops     int64         `json:"ops,omitempty"`
-	// requests, which were sent whatever the result
-	HTTP      []HTTPCall `json:"http,omitempty"`
-	TCP       []TCPCall  `json:"tcp,omitempty"`     // connections, likewise
-	Effects   []string   `json:"effects,omitempty"` // descriptions of its changes
-	Conflicts int        `json:"conflicts,omitempty"`
-	// the paths of the first few files that it wrote or moved
-	Wrote []string `json:"wrote,omitempty"`
-	// Owner is the user whose function it was. Release 0.2.0 does not record it.
-	Owner *uint32 `json:"owner,omitempty"`
-
-	// Gap says that a list leaves out entries before this one, because they are too many or too
-	// large.
-	Gap bool `json:"older_omitted,omitempty"`
-
-	// Set only in a cluster:
-	Node   string `json:"node,omitempty"`    // name of the node that ran the call
-	NodeID string `json:"node_id,omitempty"` // ID of that node
-	// earlier nodes that failed or could not run the call
-	TakenOver int   `json:"taken_over,omitempty"`
-	ReadNear  int64 `json:"read_near_bytes,omitempty"` // bytes read from that node's own disks
-	ReadFar   int64 `json:"read_far_bytes,omitempty"`  // bytes read from other nodes
-
-	// owner is the owner of the function or script, who may read the entry in the file system. It
-	// is nil if the entry contains nothing private.
-	owner *fs.Cred
-	// resumed says that the call was postponed before, so Latency is not the time to wake.
-	resumed bool
-	// previewed is set only by the preview of a draft.
-	previewed []PreviewFile
-	// contended is the file of its latest conflict with another writer, if that is known.
-	contended string
-	// postponed is set only from the end of a run until the entry is logged.
-	postponed Postponements
-}
-
-// size returns about how many bytes of text an entry has.
-func (e *Entry) size() int {
+// entrySize returns about how many bytes of text an entry has.
+func entrySize(e *funcapi.Entry) int {
 	n := len(e.Path) + len(e.Error) + len(e.Output)
 	for _, list := range [...][]string{e.Paths, e.Effects, e.Wrote} {
 		for _, s := range list {
@@ -98,22 +32,6 @@ func (e *Entry) size() int {
 	return n
 }
 
-// The values of Entry.Result. The first five are the outcomes of an attempt, and the others
-// concern the function as a whole.
-const (
-	ResultDone      = "done"
-	ResultFailed    = "failed"    // it is retried
-	ResultPostponed = "postponed" // the function has asked for that, or waits for a server
-	ResultDead      = "dead"      // the event has become a dead letter
-	ResultDropped   = "dropped"   // the event needs no call any more
-
-	ResultSkipped  = "skipped" // times of its schedule get no run
-	ResultDeployed = "deployed"
-	ResultRefused  = "refused" // the previous version stays live
-	ResultMissing  = "missing" // the script is gone, and the function is stopped
-	ResultRemoved  = "removed"
-)
-
 // A Log keeps all entries as JSON lines in a file that is rotated by size, and the newest in
 // memory. Each function also has files of its own; see logoutcomes.go. It is safe for concurrent
 // use.
@@ -124,12 +42,12 @@ type Log struct {
 	stats  stats
 
 	mu      sync.Mutex
-	ring    []Entry       // about the newest keepEntries
-	names   int           // total number of Paths in ring
-	bytes   int           // total size of ring
-	first   uint64        // number of ring[0]
-	changed chan struct{} // closed and replaced by every Add
-	observe func(*Entry)  // may be nil
+	ring    []funcapi.Entry      // about the newest keepEntries
+	names   int                  // total number of Paths in ring
+	bytes   int                  // total size of ring
+	first   uint64               // number of ring[0]
+	changed chan struct{}        // closed and replaced by every Add
+	observe func(*funcapi.Entry) // may be nil
 }
 
 // Memory holds keepEntries entries, or fewer if their batches name more than keepNames files, or
@@ -150,7 +68,7 @@ func OpenLog(path string) (*Log, error) {
 	if path == "" {
 		return l, nil
 	}
-	err := eachLogged(path, func(e *Entry) { l.add(*e) })
+	err := eachLogged(path, func(e *funcapi.Entry) { l.add(*e) })
 	if unlessGone(err) != nil {
 		return nil, err
 	}
@@ -165,29 +83,29 @@ func OpenLog(path string) (*Log, error) {
 	return l, nil
 }
 
-func (l *Log) add(e Entry) {
+func (l *Log) add(e funcapi.Entry) {
 	l.ring = append(l.ring, e)
 	l.names += len(e.Paths)
-	l.bytes += e.size()
+	l.bytes += entrySize(&e)
 	if len(l.ring) <= keepEntries*5/4 && l.names <= keepNames*5/4 && l.bytes <= keepBytes*5/4 {
 		return
 	}
 	n := 0
 	for ; len(l.ring)-n > keepEntries || l.names > keepNames || l.bytes > keepBytes; n++ {
-		l.bytes -= l.ring[n].size()
+		l.bytes -= entrySize(&l.ring[n])
 		l.names -= len(l.ring[n].Paths)
 	}
-	l.ring = append([]Entry(nil), l.ring[n:]...)
+	l.ring = append([]funcapi.Entry(nil), l.ring[n:]...)
 	l.first += uint64(n)
 }
 
 // Add appends an entry. If writing the file fails, the entry is still kept in memory.
-func (l *Log) Add(e Entry) error {
-	if e.owner != nil {
-		e.Owner = &e.owner.UID
+func (l *Log) Add(e funcapi.Entry) error {
+	if e.Reader != nil {
+		e.Owner = &e.Reader.UID
 	}
 	l.stats.note(&e)
-	if e.Result == ResultRemoved {
+	if e.Result == funcapi.ResultRemoved {
 		l.stats.forget(e.Trigger)
 	}
 	l.mu.Lock()
@@ -212,7 +130,7 @@ func (l *Log) Add(e Entry) error {
 
 // Observe calls f for the entries in memory, and then for each that is added. f must neither block
 // nor use the Log. It replaces an earlier observer.
-func (l *Log) Observe(f func(*Entry)) {
+func (l *Log) Observe(f func(*funcapi.Entry)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.observe = f
@@ -222,7 +140,7 @@ func (l *Log) Observe(f func(*Entry)) {
 }
 
 // AddOrWarn is Add for callers that go on if the file cannot be written.
-func (l *Log) addOrWarn(e Entry, log *slog.Logger) {
+func (l *Log) addOrWarn(e funcapi.Entry, log *slog.Logger) {
 	if err := l.Add(e); err != nil && l.outage.begins() {
 		log.Warn("cannot write the function log; entries are kept only in memory until it can be written", "err", err)
 	}
@@ -244,11 +162,13 @@ func (o *outage) begins() bool {
 }
 
 // Pace returns a function's statistics since the node started. ok is false if it was not called.
-func (l *Log) Pace(trigger string) (p Pace, ok bool) { return l.stats.pace(trigger, time.Now()) }
+func (l *Log) Pace(trigger string) (p funcapi.Pace, ok bool) {
+	return l.stats.pace(trigger, time.Now())
+}
 
 // Since returns the matching entries from number at onward, and the next number. If at is 0, it is
 // Search for all functions, and skips unreadable files.
-func (l *Log) Since(at uint64, match func(*Entry) bool) ([]Entry, uint64) {
+func (l *Log) Since(at uint64, match func(*funcapi.Entry) bool) ([]funcapi.Entry, uint64) {
 	if at == 0 {
 		out, next, _ := l.Search("", 0, match)
 		return out, next
@@ -262,14 +182,14 @@ func (l *Log) Since(at uint64, match func(*Entry) bool) ([]Entry, uint64) {
 }
 
 // snapshot returns the entries in memory, which are immutable, and the next number.
-func (l *Log) snapshot() (ring []Entry, next uint64) {
+func (l *Log) snapshot() (ring []funcapi.Entry, next uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.ring, l.first + uint64(len(l.ring))
 }
 
 // Newest returns up to n matching entries from memory, newest first.
-func (l *Log) Newest(n int, match func(*Entry) bool) (out []Entry) {
+func (l *Log) Newest(n int, match func(*funcapi.Entry) bool) (out []funcapi.Entry) {
 	ring, _ := l.snapshot()
 	for i := len(ring) - 1; i >= 0 && len(out) < n; i-- {
 		if match(&ring[i]) {
@@ -280,7 +200,7 @@ func (l *Log) Newest(n int, match func(*Entry) bool) (out []Entry) {
 }
 
 // inMemory is like Since, but searches only memory. It also returns all entries in memory.
-func (l *Log) inMemory(at uint64, match func(*Entry) bool) (out []Entry, next uint64, all []Entry) {
+func (l *Log) inMemory(at uint64, match func(*funcapi.Entry) bool) (out []funcapi.Entry, next uint64, all []funcapi.Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := max(at, l.first) - l.first; i < uint64(len(l.ring)); i++ {

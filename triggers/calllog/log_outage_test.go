@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // TestUnwritableLogWarnsOnce checks that each outage of the log's file causes one warning.
@@ -21,14 +23,14 @@ func TestUnwritableLogWarnsOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = l.Add(Entry{}) // starts the file's goroutine outside the bubble
+	_ = l.Add(funcapi.Entry{}) // starts the file's goroutine outside the bubble
 	synctest.Test(t, func(t *testing.T) {
 		l.changed = make(chan struct{})
 		var out bytes.Buffer
 		log := slog.New(slog.NewTextHandler(&out, nil))
 		for outages := 1; outages <= 2; outages++ {
 			for range 100 {
-				l.addOrWarn(Entry{Trigger: "f", Result: "done"}, log)
+				l.addOrWarn(funcapi.Entry{Trigger: "f", Result: "done"}, log)
 				time.Sleep(time.Minute)
 			}
 			if got := strings.Count(out.String(), "cannot write the function log"); got != outages {

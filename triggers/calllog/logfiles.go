@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/calllog/internal/logstore"
 )
 
@@ -30,7 +31,7 @@ type logKey struct {
 	result     string
 }
 
-func (e *Entry) key() logKey {
+func keyOf(e *funcapi.Entry) logKey {
 	return logKey{e.Time.UnixNano(), e.Trigger, e.Invocation, e.Attempt, e.Result}
 }
 
@@ -38,15 +39,15 @@ func (e *Entry) key() logKey {
 type Found struct {
 	Last int // how many are wanted; 0 for all
 
-	list  []Entry
+	list  []funcapi.Entry
 	bytes int
 	seen  map[logKey]bool
 	done  bool
 }
 
 // Add adds an entry unless it is there already, and reports whether more are wanted.
-func (f *Found) Add(e *Entry) (more bool) {
-	if f.seen[e.key()] {
+func (f *Found) Add(e *funcapi.Entry) (more bool) {
+	if f.seen[keyOf(e)] {
 		return true
 	}
 	if len(f.list) == maxFound || f.bytes >= maxFoundBytes {
@@ -58,15 +59,15 @@ func (f *Found) Add(e *Entry) (more bool) {
 	if f.seen == nil {
 		f.seen = map[logKey]bool{}
 	}
-	f.seen[e.key()] = true
+	f.seen[keyOf(e)] = true
 	f.list = append(f.list, *e)
-	f.bytes += e.size()
+	f.bytes += entrySize(e)
 	f.done = len(f.list) == f.Last
 	return !f.done
 }
 
 // Entries ends the search, and returns the entries, oldest first.
-func (f *Found) Entries() []Entry {
+func (f *Found) Entries() []funcapi.Entry {
 	slices.Reverse(f.list)
 	return f.list
 }
@@ -74,9 +75,9 @@ func (f *Found) Entries() []Entry {
 // Search returns the last matching entries of a function, or of all if trigger is empty, and the
 // next number. If last is 0, it returns as many as the limits allow. It reads the files from their
 // ends, and only as far as it must. With an error, it returns the entries of the other files.
-func (l *Log) Search(trigger string, last int, match func(*Entry) bool) ([]Entry, uint64, error) {
+func (l *Log) Search(trigger string, last int, match func(*funcapi.Entry) bool) ([]funcapi.Entry, uint64, error) {
 	found := Found{Last: last}
-	wanted := func(e *Entry) bool { return (trigger == "" || e.Trigger == trigger) && match(e) }
+	wanted := func(e *funcapi.Entry) bool { return (trigger == "" || e.Trigger == trigger) && match(e) }
 
 	ring, next := l.snapshot()
 	for i := len(ring) - 1; i >= 0 && !found.done; i-- {
@@ -90,7 +91,7 @@ func (l *Log) Search(trigger string, last int, match func(*Entry) bool) ([]Entry
 
 	mention := mentionOf(trigger)
 	visitLine := func(line []byte) bool {
-		var e Entry
+		var e funcapi.Entry
 		if !bytes.Contains(line, mention) || json.Unmarshal(line, &e) != nil {
 			return true // it is another function's, or a crash has truncated it
 		}
@@ -110,9 +111,9 @@ func (l *Log) Search(trigger string, last int, match func(*Entry) bool) ([]Entry
 }
 
 // addedSince reports whether an entry from a file has the number at or a later one.
-func (l *Log) addedSince(at uint64, e *Entry) bool {
-	key := e.key()
-	same, _, _ := l.inMemory(at, func(newer *Entry) bool { return newer.key() == key })
+func (l *Log) addedSince(at uint64, e *funcapi.Entry) bool {
+	key := keyOf(e)
+	same, _, _ := l.inMemory(at, func(newer *funcapi.Entry) bool { return keyOf(newer) == key })
 	return len(same) > 0
 }
 
@@ -142,7 +143,7 @@ func unlessGone(err error) error {
 }
 
 // eachLogged calls do for each entry in a file of the log.
-func eachLogged(name string, do func(*Entry)) error {
+func eachLogged(name string, do func(*funcapi.Entry)) error {
 	f, err := os.Open(name)
 	if err != nil {
 		return err
@@ -151,7 +152,7 @@ func eachLogged(name string, do func(*Entry)) error {
 	r := bufio.NewReader(f)
 	for {
 		line, err := r.ReadBytes('\n') // a line is bounded only by the file's size
-		var e Entry
+		var e funcapi.Entry
 		if json.Unmarshal(line, &e) == nil { // skip a line truncated by a crash
 			do(&e)
 		}

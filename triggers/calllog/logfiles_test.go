@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // A search finds each matching entry once and in order, however much was logged since, and after a
@@ -20,7 +22,7 @@ func TestLogBeyondMemory(t *testing.T) {
 	add := func(trigger string, n int) {
 		for range n {
 			at = at.Add(time.Microsecond)
-			must(t, l.Add(Entry{Time: at, Trigger: trigger, Invocation: uint64(at.UnixNano()), Result: "done"}))
+			must(t, l.Add(funcapi.Entry{Time: at, Trigger: trigger, Invocation: uint64(at.UnixNano()), Result: "done"}))
 		}
 	}
 	add("rare", 3)
@@ -31,7 +33,7 @@ func TestLogBeyondMemory(t *testing.T) {
 	add("rare", 1)
 	for _, when := range []string{"running", "started again"} {
 		for trigger, want := range map[string]int{"rare": 6, "busy": keepEntries} {
-			list, next := l.Since(0, func(e *Entry) bool { return e.Trigger == trigger })
+			list, next := l.Since(0, func(e *funcapi.Entry) bool { return e.Trigger == trigger })
 			if trigger == "busy" && len(list) < want || trigger != "busy" && len(list) != want {
 				t.Errorf("%s: %d entries of %s", when, len(list), trigger)
 			}
@@ -40,7 +42,7 @@ func TestLogBeyondMemory(t *testing.T) {
 					t.Fatalf("%s: entry %d of %s is not before the next", when, i, trigger)
 				}
 			}
-			if more, _ := l.Since(next, func(*Entry) bool { return true }); len(more) != 0 {
+			if more, _ := l.Since(next, func(*funcapi.Entry) bool { return true }); len(more) != 0 {
 				t.Errorf("%s: %d entries are new", when, len(more))
 			}
 		}
@@ -59,23 +61,23 @@ func TestLogOfBatches(t *testing.T) {
 	const calls, files = 300, 1000
 	at := time.Now()
 	for i := range calls {
-		e := Entry{Time: at.Add(time.Duration(i)), Trigger: "t", Invocation: uint64(i*files + 1), Result: "done"}
+		e := funcapi.Entry{Time: at.Add(time.Duration(i)), Trigger: "t", Invocation: uint64(i*files + 1), Result: "done"}
 		for k := range files {
 			e.Batch, e.Paths = append(e.Batch, uint64(i*files+k+1)), append(e.Paths, fmt.Sprint("/in/", i*files+k+1))
 		}
 		must(t, l.Add(e))
 	}
-	kept, next, _ := l.inMemory(0, func(*Entry) bool { return true })
+	kept, next, _ := l.inMemory(0, func(*funcapi.Entry) bool { return true })
 	if n := len(kept); n < keepNames/files || n > keepNames/files*5/4 || next != calls {
 		t.Errorf("%d calls are in memory, the next is %d", n, next)
 	}
-	list, _ := l.Since(0, func(e *Entry) bool { return slices.Contains(e.Paths, "/in/1500") })
+	list, _ := l.Since(0, func(e *funcapi.Entry) bool { return slices.Contains(e.Paths, "/in/1500") })
 	if len(list) != 1 || list[0].Invocation != 1001 {
 		t.Errorf("%d entries name a file", len(list))
 	}
 }
 
-func anyEntry(*Entry) bool { return true }
+func anyEntry(*funcapi.Entry) bool { return true }
 
 // A search stops at the last entry that is wanted, also in the files.
 func TestSearchReadsOnlyWhatItMust(t *testing.T) {
@@ -83,13 +85,13 @@ func TestSearchReadsOnlyWhatItMust(t *testing.T) {
 	must(t, err)
 	defer l.Close()
 	for i := range uint64(500) {
-		must(t, l.Add(Entry{Time: time.Now(), Trigger: "f", Invocation: i + 1}))
+		must(t, l.Add(funcapi.Entry{Time: time.Now(), Trigger: "f", Invocation: i + 1}))
 	}
 	l.first, l.ring = 500, nil
 
 	for _, trigger := range []string{"", "f"} {
 		examined := 0
-		list, _, err := l.Search(trigger, 2, func(*Entry) bool {
+		list, _, err := l.Search(trigger, 2, func(*funcapi.Entry) bool {
 			examined++
 			return true
 		})
@@ -105,7 +107,7 @@ func TestLargeEntriesAreCut(t *testing.T) {
 	must(t, err)
 	output := strings.Repeat("x", 1<<20)
 	for i := range uint64(48) {
-		must(t, l.Add(Entry{Time: time.Now(), Trigger: "f", Invocation: i + 1, Output: output}))
+		must(t, l.Add(funcapi.Entry{Time: time.Now(), Trigger: "f", Invocation: i + 1, Output: output}))
 	}
 
 	if ring, _ := l.snapshot(); len(ring) > 40 {
@@ -125,10 +127,10 @@ func TestOutputPushesNothingElseOut(t *testing.T) {
 	name := path.Join(t.TempDir(), "functions.jsonl")
 	l, err := OpenLog(name)
 	must(t, err)
-	must(t, l.Add(Entry{Time: time.Now(), Trigger: "book", Invocation: 1, Path: "/in/a", Result: ResultDone, Output: "booked"}))
+	must(t, l.Add(funcapi.Entry{Time: time.Now(), Trigger: "book", Invocation: 1, Path: "/in/a", Result: funcapi.ResultDone, Output: "booked"}))
 	for i := range uint64(3) {
-		must(t, l.Add(Entry{
-			Time: time.Now(), Trigger: "talk", Invocation: i + 2, Path: fmt.Sprint("/videos/", i), Result: ResultDone,
+		must(t, l.Add(funcapi.Entry{
+			Time: time.Now(), Trigger: "talk", Invocation: i + 2, Path: fmt.Sprint("/videos/", i), Result: funcapi.ResultDone,
 			Output: strings.Repeat("x", ownFile/2),
 		}))
 	}

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // Each function has two series of files of its own, which no other function's output rotates.
@@ -20,17 +20,17 @@ const (
 const maxOutcomeError = 1 << 10
 
 // writeOwn appends an entry, whose JSON line is given too, to the files of its function.
-func (l *Log) writeOwn(e *Entry, line []byte) error {
+func (l *Log) writeOwn(e *funcapi.Entry, line []byte) error {
 	err := l.own.Append(e.Trigger, wholeEntries, line)
 	return errors.Join(err, l.writeOutcome(e))
 }
 
-func (l *Log) writeOutcome(e *Entry) error {
-	outcome := Entry{
+func (l *Log) writeOutcome(e *funcapi.Entry) error {
+	outcome := funcapi.Entry{
 		Time: e.Time, Trigger: e.Trigger, Invocation: e.Invocation, Batch: e.Batch, Path: e.Path, Paths: e.Paths,
 		Result: e.Result, Error: e.Error, Rejected: e.Rejected, Again: e.Again,
 	}
-	if e.followsOwnChange() {
+	if followsOwnChange(e) {
 		outcome.Event, outcome.Chain = e.Event, []string{e.Trigger}
 	}
 	if len(e.Error) > maxOutcomeError {
@@ -46,7 +46,7 @@ func (l *Log) writeOutcome(e *Entry) error {
 
 // followsOwnChange reports whether a call was for the function's own removal, move or chmod of a
 // file. Its success does not say how the function has judged that file.
-func (e *Entry) followsOwnChange() bool {
+func followsOwnChange(e *funcapi.Entry) bool {
 	isOwn := len(e.Chain) > 0 && e.Chain[len(e.Chain)-1] == e.Trigger && len(e.Batch) == 0
 	return isOwn && fs.ParseEventType(e.Event)&(fs.EventRemove|fs.EventRename|fs.EventAttrib) != 0
 }
@@ -54,7 +54,7 @@ func (e *Entry) followsOwnChange() bool {
 // adoptShared fills the functions' outcomes from the shared files of an earlier release.
 func (l *Log) adoptShared() (failure error) {
 	for _, name := range l.sharedFiles() {
-		err := eachLogged(name, func(e *Entry) {
+		err := eachLogged(name, func(e *funcapi.Entry) {
 			if failure == nil {
 				failure = l.writeOutcome(e)
 			}
@@ -64,51 +64,29 @@ func (l *Log) adoptShared() (failure error) {
 	return failure
 }
 
-// A Trace is what a log knows of one function and one file.
-type Trace struct {
-	// Last is the newest attempt for the file, without output, or nil. Its Invocation is the
-	// file's.
-	Last *Entry `json:"last,omitempty"`
-
-	// Without Last, these say how far back the log reaches.
-	Oldest time.Time `json:"oldest_at,omitzero"` // the function's oldest entry
-	Done   uint64    `json:"done"`               // the events that it has as done
-}
-
-// Add adds what another node's log knows.
-func (t *Trace) Add(other *Trace) {
-	if other.Last != nil && (t.Last == nil || other.Last.Time.After(t.Last.Time)) {
-		t.Last = other.Last
-	}
-	if t.Oldest.IsZero() || !other.Oldest.IsZero() && other.Oldest.Before(t.Oldest) {
-		t.Oldest = other.Oldest
-	}
-	t.Done += other.Done
-}
-
 // Trace looks for a file among a function's outcomes. It reads no other file of the log.
-func (l *Log) Trace(trigger, path string) (t Trace, err error) {
+func (l *Log) Trace(trigger, path string) (t funcapi.Trace, err error) {
 	asLogged := string([]rune(path)) // JSON replaces each byte that is not UTF-8
 	isPath := func(p string) bool { return p == path || p == asLogged }
 	counting := true
-	visit := func(e *Entry) (more bool) {
+	visit := func(e *funcapi.Entry) (more bool) {
 		t.Oldest = e.Time
-		counting = counting && e.Result != ResultRemoved // earlier calls were another function's
-		if counting && e.Result == ResultDone {
+		counting = counting && e.Result != funcapi.ResultRemoved // earlier calls were another function's
+		if counting && e.Result == funcapi.ResultDone {
 			t.Done += uint64(max(len(e.Batch), 1))
 		}
 
 		i := slices.IndexFunc(e.Paths, isPath)
-		if i < 0 && !isPath(e.Path) || e.Result == ResultDone && e.followsOwnChange() {
+		if i < 0 && !isPath(e.Path) || e.Result == funcapi.ResultDone && followsOwnChange(e) {
 			return true
 		}
-		t.Last = &Entry{Time: e.Time, Trigger: trigger, Invocation: e.Invocation, Path: path, Result: e.Result, Error: e.Error}
+		t.Last = &funcapi.Entry{Time: e.Time, Trigger: trigger, Invocation: e.Invocation, Path: path, Result: e.Result, Error: e.Error}
 		t.Last.Again = e.Again
 		if i >= 0 && i < len(e.Batch) {
 			t.Last.Invocation = e.Batch[i]
 		}
-		if k := slices.IndexFunc(e.Rejected, func(r Rejection) bool { return isPath(r.Path) }); k >= 0 {
-			t.Last.Rejected = []Rejection{e.Rejected[k]}
+		if k := slices.IndexFunc(e.Rejected, func(r funcapi.Rejection) bool { return isPath(r.Path) }); k >= 0 {
+			t.Last.Rejected = []funcapi.Rejection{e.Rejected[k]}
 		}
 		return false
 	}
@@ -124,10 +102,10 @@ func (l *Log) Trace(trigger, path string) (t Trace, err error) {
 		return t, nil
 	}
 
-	t = Trace{}
+	t = funcapi.Trace{}
 	counting = true
 	err = l.own.Backward(trigger, outcomes, func(line []byte) bool {
-		var e Entry
+		var e funcapi.Entry
 		return json.Unmarshal(line, &e) != nil || visit(&e)
 	})
 	return t, err

@@ -5,23 +5,25 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 func TestRejectionsInText(t *testing.T) {
-	single := Entry{Invocation: 7, Path: "/in/a\n", Rejected: []Rejection{{7, "/in/a\n", `it is "odd": very`}}}
-	batch := Entry{
+	single := funcapi.Entry{Invocation: 7, Path: "/in/a\n", Rejected: []funcapi.Rejection{{7, "/in/a\n", `it is "odd": very`}}}
+	batch := funcapi.Entry{
 		Invocation: 7, Path: "/in/a", Batch: []uint64{7, 8, 9}, Paths: []string{"/in/a", "/in/b", "/in/c"},
-		Rejected: []Rejection{{8, "/in/b", "empty"}, {9, "/in/c", "too long"}},
+		Rejected: []funcapi.Rejection{{8, "/in/b", "empty"}, {9, "/in/c", "too long"}},
 	}
-	for summary, e := range map[string]Entry{"  f  rejected  #7": single, "  f  done  #7": batch} {
-		e.Time, e.Trigger, e.Event, e.Result, e.Output = time.Now(), "f", "arrive", ResultDone, "a line"
+	for summary, e := range map[string]funcapi.Entry{"  f  rejected  #7": single, "  f  done  #7": batch} {
+		e.Time, e.Trigger, e.Event, e.Result, e.Output = time.Now(), "f", "arrive", funcapi.ResultDone, "a line"
 		text := string(e.AppendFiles(e.AppendText(nil)))
 
-		parsed := ParseJournal(text, "f", 0)
+		parsed := funcapi.ParseJournal(text, "f", 0)
 		if !strings.Contains(text, summary) || len(parsed) != 1 {
 			t.Fatalf("the text is\n%s", text)
 		}
-		if got := parsed[0]; got.Result != ResultDone || got.Output != e.Output || !slices.Equal(got.Rejected, e.Rejected) {
+		if got := parsed[0]; got.Result != funcapi.ResultDone || got.Output != e.Output || !slices.Equal(got.Rejected, e.Rejected) {
 			t.Errorf("%s\nis parsed as %+v", text, got)
 		}
 	}

@@ -4,39 +4,9 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
-
-// Pace holds a function's statistics from the calls that this node has dispatched.
-type Pace struct {
-	Rate   float64       `json:"rate"`        // calls per second, over the last minute
-	Calls  int           `json:"calls"`       // number of recent calls behind the quantiles
-	P50    time.Duration `json:"p50_ns"`      // median duration of a call
-	P99    time.Duration `json:"p99_ns"`      // 99th percentile of the same
-	Wake50 time.Duration `json:"wake_p50_ns"` // median time from an event to its first attempt
-	Wake99 time.Duration `json:"wake_p99_ns"` // 99th percentile of the same
-	Used   Used          `json:"used"`        // since the node started
-	Last   string        `json:"last"`        // result of the last call
-	LastAt time.Time     `json:"last_at,omitzero"`
-}
-
-// Used holds the totals of a function's calls.
-type Used struct {
-	Calls map[string]uint64 `json:"calls"` // by result
-	CPU   time.Duration     `json:"cpu_ns"`
-	Wall  time.Duration     `json:"wall_ns"`
-	Woken uint64            `json:"woken"` // first attempts
-	// total time from the events to their first attempts
-	Wake    time.Duration `json:"wake_ns"`
-	Read    int64         `json:"read"`    // bytes
-	Written int64         `json:"written"` // bytes
-	Ops     int64         `json:"ops"`     // operations on files
-	// in a cluster: bytes read from the executing node's disks
-	ReadNear int64 `json:"read_near_bytes,omitempty"`
-	// in a cluster: bytes read from other nodes
-	ReadFar int64 `json:"read_far_bytes,omitempty"`
-	// runs repeated because their reads conflicted
-	Conflicts uint64 `json:"conflicts"`
-}
 
 const (
 	paceCalls = 512             // calls per function whose durations are kept
@@ -52,7 +22,7 @@ type stats struct {
 }
 
 type functionStats struct {
-	used   Used
+	used   funcapi.Used
 	last   string
 	lastAt time.Time
 	wall   window
@@ -88,8 +58,8 @@ func (w *window) quantiles() (p50, p99 time.Duration) {
 }
 
 // note counts a log entry if it describes a call.
-func (s *stats) note(e *Entry) {
-	if e.Invocation == 0 || e.Result == ResultDropped {
+func (s *stats) note(e *funcapi.Entry) {
+	if e.Invocation == 0 || e.Result == funcapi.ResultDropped {
 		return
 	}
 	s.mu.Lock()
@@ -99,7 +69,7 @@ func (s *stats) note(e *Entry) {
 		if s.m == nil {
 			s.m = make(map[string]*functionStats)
 		}
-		f = &functionStats{used: Used{Calls: make(map[string]uint64)}}
+		f = &functionStats{used: funcapi.Used{Calls: make(map[string]uint64)}}
 		s.m[e.Trigger] = f
 	}
 	u := &f.used
@@ -114,7 +84,7 @@ func (s *stats) note(e *Entry) {
 	u.Conflicts += uint64(e.Conflicts)
 	f.last, f.lastAt = e.Result, e.Time
 	f.wall.add(e.Wall)
-	if e.Attempt == 1 && !e.resumed {
+	if e.Attempt == 1 && !e.Resumed {
 		f.wake.add(e.Latency)
 		u.Woken++
 		u.Wake += e.Latency
@@ -128,14 +98,14 @@ func (s *stats) note(e *Entry) {
 }
 
 // pace returns a function's statistics. ok is false if it was never called.
-func (s *stats) pace(trigger string, now time.Time) (p Pace, ok bool) {
+func (s *stats) pace(trigger string, now time.Time) (p funcapi.Pace, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := s.m[trigger]
 	if f == nil {
 		return p, false
 	}
-	p = Pace{Calls: len(f.wall.list), Used: f.used, Last: f.last, LastAt: f.lastAt}
+	p = funcapi.Pace{Calls: len(f.wall.list), Used: f.used, Last: f.last, LastAt: f.lastAt}
 	p.Used.Calls = make(map[string]uint64, len(f.used.Calls))
 	for result, n := range f.used.Calls {
 		p.Used.Calls[result] = n

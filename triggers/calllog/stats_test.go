@@ -3,6 +3,8 @@ package calllog
 import (
 	"testing"
 	"time"
+
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 func TestPace(t *testing.T) {
@@ -14,7 +16,7 @@ func TestPace(t *testing.T) {
 		t.Errorf("before the first call: %+v", p)
 	}
 	now := time.Now()
-	add := func(ago time.Duration, n int, e Entry) {
+	add := func(ago time.Duration, n int, e funcapi.Entry) {
 		for i := range n {
 			e.Trigger, e.Time = "f", now.Add(-ago)
 			if e.Invocation == 0 && e.Result != "deployed" {
@@ -25,14 +27,14 @@ func TestPace(t *testing.T) {
 			}
 		}
 	}
-	add(time.Hour, 1, Entry{Result: "deployed", Wall: time.Hour}) // not a call
-	add(0, 1, Entry{Result: "dropped", Wall: time.Hour})          // not a call either
-	add(time.Hour, paceCalls, Entry{Result: "done", Wall: time.Hour, Attempt: 1, Latency: time.Hour})
-	add(0, paceCalls-10, Entry{
+	add(time.Hour, 1, funcapi.Entry{Result: "deployed", Wall: time.Hour}) // not a call
+	add(0, 1, funcapi.Entry{Result: "dropped", Wall: time.Hour})          // not a call either
+	add(time.Hour, paceCalls, funcapi.Entry{Result: "done", Wall: time.Hour, Attempt: 1, Latency: time.Hour})
+	add(0, paceCalls-10, funcapi.Entry{
 		Result: "done", Attempt: 1, Wall: 2 * time.Millisecond, Latency: time.Millisecond, CPU: time.Millisecond,
 		Read: 3, Written: 4, Ops: 5, Conflicts: 1,
 	})
-	add(0, 10, Entry{Result: "failed", Attempt: 2, Wall: 9 * time.Millisecond, Latency: time.Minute})
+	add(0, 10, funcapi.Entry{Result: "failed", Attempt: 2, Wall: 9 * time.Millisecond, Latency: time.Minute})
 	p, ok := l.Pace("f")
 	if !ok || p.Calls != paceCalls || p.P50 != 2*time.Millisecond || p.P99 != 9*time.Millisecond ||
 		p.Wake50 != time.Millisecond {
@@ -53,7 +55,7 @@ func TestPace(t *testing.T) {
 	if p, _ := l.stats.pace("f", now.Add(2*time.Minute)); p.Rate != 0 {
 		t.Errorf("two minutes later: %g calls per second", p.Rate)
 	}
-	if err := l.Add(Entry{Trigger: "f", Result: "removed"}); err != nil {
+	if err := l.Add(funcapi.Entry{Trigger: "f", Result: "removed"}); err != nil {
 		t.Fatal(err)
 	}
 	if _, ok := l.Pace("f"); ok {

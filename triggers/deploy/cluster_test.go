@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers/calllog"
@@ -155,7 +156,7 @@ func (c *cluster) until(what string, check func() error) {
 	testkit.Eventually(c.t, what, func() error {
 		err := check()
 		if err != nil {
-			entries, _ := c.out.Since(0, func(*calllog.Entry) bool { return true })
+			entries, _ := c.out.Since(0, func(*funcapi.Entry) bool { return true })
 			err = fmt.Errorf("%w\nthe log: %+v", err, entries[max(0, len(entries)-5):])
 		}
 		return err

@@ -10,9 +10,9 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
-	"github.com/wakefs/wakefs/triggers/dispatch/passes"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -23,7 +23,7 @@ import (
 type Dispatcher interface {
 	Refresh(ctx context.Context) error
 	Forget(trigger string)
-	CancelPasses(ctx context.Context, trigger, over string) ([]passes.Progress, error)
+	CancelPasses(ctx context.Context, trigger, over string) ([]funcapi.PassProgress, error)
 	HandOverPasses(ctx context.Context, from, to string) error
 
 	FollowSaves(rescan func())
@@ -212,7 +212,7 @@ func (d *Deployer) remove(ctx context.Context, t *fs.Trigger, successor string) 
 		return err
 	}
 	delete(d.seen, t.Name)
-	d.record(calllog.Entry{Trigger: t.Name, Result: calllog.ResultRemoved})
+	d.record(funcapi.Entry{Trigger: t.Name, Result: funcapi.ResultRemoved})
 	return nil
 }
 
@@ -302,7 +302,7 @@ func (d *Deployer) mark(ctx context.Context, a *fs.Attr, refused error) (bool, e
 	return true, d.c.SetXattr(ctx, &fs.Cred{}, op)
 }
 
-func (d *Deployer) record(e calllog.Entry) {
+func (d *Deployer) record(e funcapi.Entry) {
 	e.Time = time.Unix(0, d.clock())
 	calllog.AddOrWarn(d.output, e, d.log)
 	if e.Error != "" {

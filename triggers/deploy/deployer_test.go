@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/run/host"
 )
 
@@ -25,7 +25,7 @@ func (c *cluster) settle(d *Deployer) {
 
 // results returns the results in the log, oldest first.
 func (c *cluster) results() (list []string) {
-	entries, _ := c.out.Since(0, func(*calllog.Entry) bool { return true })
+	entries, _ := c.out.Since(0, func(*funcapi.Entry) bool { return true })
 	for _, e := range entries {
 		list = append(list, e.Result)
 	}

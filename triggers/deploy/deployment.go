@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -269,8 +270,8 @@ func (d *Deployer) settleRegistration(ctx context.Context, p *deployment, owed c
 		p.from.On, p.from.Every = nil, "" // match the new registration
 	}
 
-	d.record(calllog.OwnedBy(new(p.rights.Cred()), calllog.Entry{
-		Trigger: p.name, Version: p.next.Version, Path: p.sources[0].path, Result: calllog.ResultDeployed, Output: owed.notice,
+	d.record(calllog.OwnedBy(new(p.rights.Cred()), funcapi.Entry{
+		Trigger: p.name, Version: p.next.Version, Path: p.sources[0].path, Result: funcapi.ResultDeployed, Output: owed.notice,
 	}))
 
 	used := d.recent.begin(p.name)
@@ -288,8 +289,8 @@ func (d *Deployer) refuse(ctx context.Context, t *fs.Trigger, f sources, r *Righ
 		next.Source = f[0].attr.Ino
 	}
 	if next.Refused != t.Refused {
-		d.record(calllog.OwnedBy(new(r.Cred()), calllog.Entry{
-			Trigger: t.Name, Path: f[0].path, Result: calllog.ResultRefused, Error: refused.Error(),
+		d.record(calllog.OwnedBy(new(r.Cred()), funcapi.Entry{
+			Trigger: t.Name, Path: f[0].path, Result: funcapi.ResultRefused, Error: refused.Error(),
 		}))
 	}
 	switch {

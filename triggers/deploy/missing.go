@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 )
 
@@ -63,7 +63,7 @@ func (d *Deployer) stop(ctx context.Context, t *fs.Trigger) error {
 	delete(d.seen, t.Name)
 	err := d.propose(ctx, &fs.SetTrigger{Name: t.Name, Source: t.Source, Disabled: t.Disabled, Refused: registry.MissingMark})
 	if err == nil {
-		d.record(calllog.Entry{Trigger: t.Name, Result: calllog.ResultMissing})
+		d.record(funcapi.Entry{Trigger: t.Name, Result: funcapi.ResultMissing})
 	}
 	return err
 }
@@ -73,6 +73,6 @@ func (d *Deployer) resume(ctx context.Context, t *fs.Trigger, f sources) error {
 	if err := d.propose(ctx, &fs.SetTrigger{Name: t.Name, Source: t.Source, Disabled: t.Disabled}); err != nil {
 		return err
 	}
-	d.record(calllog.Entry{Trigger: t.Name, Version: t.Version, Path: f[0].path, Result: calllog.ResultDeployed})
+	d.record(funcapi.Entry{Trigger: t.Name, Version: t.Version, Path: f[0].path, Result: funcapi.ResultDeployed})
 	return d.markAll(ctx, f, nil)
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/run/host"
@@ -61,7 +62,7 @@ func TestEachOwnerReadsOwnLog(t *testing.T) {
 			f := &fs.Trigger{Name: "f", Owner: fs.Cred{UID: uid, GID: uid}}
 			e := run.EntryOf([]fs.Invocation{{ID: 1, Trigger: "f"}}, f, c.clock())
 			e.Output = fmt.Sprintf("printed by %d.", uid)
-			must(t, errors.Join(c.out.Add(e), c.out.Add(calllog.Entry{Trigger: "f", Result: "removed"})))
+			must(t, errors.Join(c.out.Add(e), c.out.Add(funcapi.Entry{Trigger: "f", Result: "removed"})))
 			if !together || i == 2 {
 				var err error
 				at, err = calllog.WriteJournal(t.Context(), j, at)
@@ -140,7 +141,7 @@ func TestWatchDropsOnlyItsOwnEvents(t *testing.T) {
 	must(t, err)
 	ask := func(name string, done []fs.InvocationID) {
 		t.Helper()
-		_, err := watches.Next(t.Context(), watch.WatchRequest{
+		_, err := watches.Next(t.Context(), funcapi.WatchRequest{
 			Name: name, Keep: true, Events: "arrive", Globs: []string{"/**"}, NoWait: true, Done: done,
 		})
 		must(t, err)
@@ -150,7 +151,7 @@ func TestWatchDropsOnlyItsOwnEvents(t *testing.T) {
 	c.write("/file", "x")
 	_, all := c.waitingFor("")
 	ask("mine", append(all, 1<<40))
-	if _, err := watches.Next(t.Context(), watch.WatchRequest{Name: "script", Forget: true}); fs.KindOf(err) != fs.KindExists {
+	if _, err := watches.Next(t.Context(), funcapi.WatchRequest{Name: "script", Forget: true}); fs.KindOf(err) != fs.KindExists {
 		t.Errorf("forgetting a function: %v", err)
 	}
 	for name, want := range map[string]int{"watch:mine": 0, "watch:other": 1, "watch:script": 1, "f": 1} {

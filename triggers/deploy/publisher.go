@@ -21,7 +21,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/run/host"
@@ -72,7 +72,7 @@ const slowScan = 30 * time.Second
 // called during Run.
 func (p *Publisher) Failure() string {
 	if began := p.scanning.Load(); began != nil && time.Since(*began) > slowScan {
-		return string(calllog.AppendPrintable(nil, []byte(p.host+": its scan has not ended; check that the folder answers")))
+		return string(funcapi.AppendPrintable(nil, []byte(p.host+": its scan has not ended; check that the folder answers")))
 	}
 
 	text, _ := p.failure.Load().(string)
@@ -138,7 +138,7 @@ func (p *Publisher) run(ctx context.Context, w *fsnotify.Watcher) error {
 			if err == nil {
 				p.failure.Store("")
 			} else if ctx.Err() == nil {
-				p.failure.Store(string(calllog.AppendPrintable(nil, []byte(p.host+": "+err.Error()))))
+				p.failure.Store(string(funcapi.AppendPrintable(nil, []byte(p.host+": "+err.Error()))))
 				p.log.Warn("cannot publish scripts; retrying", "dir", p.host, "err", err)
 				quiet.Reset(time.Second)
 			}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/run/host"
@@ -20,7 +21,7 @@ import (
 // stateFollowsName reports whether a script has another state folder under its new name.
 func stateFollowsName(spec *script.Spec, from, to string) bool {
 	uses := func(name string) bool {
-		return slices.ContainsFunc(spec.Params, func(p script.Param) bool {
+		return slices.ContainsFunc(spec.Params, func(p funcapi.Param) bool {
 			return p.Kind == "folder" && script.Within(p.Value, host.StateOf(name))
 		})
 	}
@@ -89,7 +90,7 @@ func (d *Deployer) moveState(ctx context.Context, from, to *fs.Trigger) error {
 
 // renameState applies the result of moveOfState, or disables the function.
 func (d *Deployer) renameState(ctx context.Context, from, to *fs.Trigger, move *fs.Rename) error {
-	e := calllog.OwnedBy(&to.Owner, calllog.Entry{Trigger: to.Name, Version: to.Version, Result: calllog.ResultDeployed})
+	e := calllog.OwnedBy(&to.Owner, funcapi.Entry{Trigger: to.Name, Version: to.Version, Result: funcapi.ResultDeployed})
 	e.Output = fmt.Sprintf("wakefs: its state has moved from %s to %s\n", host.StateOf(from.Name), host.StateOf(to.Name))
 	switch err := d.propose(ctx, move); fs.KindOf(err) {
 	case fs.KindExists, fs.KindNotEmpty, fs.KindNotDir, fs.KindCrossDevice, fs.KindPermission:

@@ -9,8 +9,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -43,12 +43,12 @@ func (c *cluster) wantHandled(want ...string) {
 	time.Sleep(3 * time.Second)
 
 	var got, versions []string
-	entries, _ := c.out.Since(0, func(*calllog.Entry) bool { return true })
+	entries, _ := c.out.Since(0, func(*funcapi.Entry) bool { return true })
 	for _, e := range entries {
 		switch e.Result {
-		case calllog.ResultDeployed:
+		case funcapi.ResultDeployed:
 			versions = append(versions, e.Version)
-		case calllog.ResultDone:
+		case funcapi.ResultDone:
 			got = append(got, fmt.Sprint(e.Path, " ", slices.Index(versions, e.Version)+1))
 		}
 	}

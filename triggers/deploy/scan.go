@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 )
 
@@ -236,7 +236,7 @@ func (d *Deployer) scanLeftovers(ctx context.Context, s *folderScan) error {
 func (d *Deployer) refuseName(ctx context.Context, name string, f sources, refused error) error {
 	marked, err := d.mark(ctx, &f[0].attr, refused)
 	if marked && err == nil {
-		d.record(calllog.Entry{Trigger: name, Path: f[0].path, Result: calllog.ResultRefused, Error: refused.Error()})
+		d.record(funcapi.Entry{Trigger: name, Path: f[0].path, Result: funcapi.ResultRefused, Error: refused.Error()})
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -40,7 +41,7 @@ func (d *Deployer) lostValues(ctx context.Context, live *fs.Trigger, name string
 	}
 	values, _ := script.Values(live.Name, before) // they parsed when they were deployed
 	params, _ := script.Params(name, files)       // the compiler refuses such a script
-	return slices.ContainsFunc(params, func(p script.Param) bool {
+	return slices.ContainsFunc(params, func(p funcapi.Param) bool {
 		_, given := values[p.Name]
 		return given
 	}), nil
@@ -77,8 +78,8 @@ func (d *Deployer) holdForValues(ctx context.Context, from *fs.Trigger, name str
 	if err := d.markAll(ctx, f, refused); err != nil {
 		return true, err
 	}
-	d.record(calllog.OwnedBy(&from.Owner, calllog.Entry{
-		Trigger: from.Name, Path: f[0].path, Result: calllog.ResultRefused, Error: refused.Error(),
+	d.record(calllog.OwnedBy(&from.Owner, funcapi.Entry{
+		Trigger: from.Name, Path: f[0].path, Result: funcapi.ResultRefused, Error: refused.Error(),
 	}))
 	op := &fs.SetTrigger{Name: from.Name, Source: from.Source, Disabled: from.Disabled, Refused: registry.WithRefusal(from, refused)}
 	return true, d.propose(ctx, op)

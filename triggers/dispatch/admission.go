@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch/admit"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/retry"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/run/gate"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -264,7 +264,7 @@ func (d *Dispatcher) requeue(ctx context.Context, op *fs.Requeue) error {
 // recordDropped logs that an invocation was dropped without a call.
 func (d *Dispatcher) recordDropped(inv *fs.Invocation, t *fs.Trigger, reason string) {
 	e := run.EntryOf([]fs.Invocation{*inv}, t, d.o.Clock())
-	e.Result = calllog.ResultDropped
+	e.Result = funcapi.ResultDropped
 	e.Error = reason
 	if inv.Dead {
 		e.Attempt = inv.Attempt

@@ -8,11 +8,12 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/retry"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 	"github.com/wakefs/wakefs/triggers/run"
 )
 
@@ -56,7 +57,7 @@ func (d *Dispatcher) prepareRepeat(x *execution, decision *retry.Decision) bool 
 	ctx := x.active.ctx
 	x.call = registry.StillWaiting(ctx, d.o.Meta, x.call)
 	if len(x.call) == 0 {
-		d.recordAs(&x.entry, calllog.ResultDropped)
+		d.recordAs(&x.entry, funcapi.ResultDropped)
 		return false
 	}
 
@@ -71,11 +72,11 @@ func (d *Dispatcher) prepareRepeat(x *execution, decision *retry.Decision) bool 
 }
 
 func (d *Dispatcher) applyDone(x *execution) (again []fs.Invocation) {
-	if postponed := calllog.Postponed(&x.entry); len(postponed) > 0 {
+	if postponed := x.entry.Postponed; len(postponed) > 0 {
 		return d.applyPostponed(x, postponed)
 	}
 
-	d.recordAs(&x.entry, calllog.ResultDone)
+	d.recordAs(&x.entry, funcapi.ResultDone)
 	if x.entry.Again {
 		return nextStep(x.call)
 	}
@@ -112,7 +113,7 @@ func (d *Dispatcher) applyDrop(x *execution) (again []fs.Invocation) {
 		return d.retryLater(x.call, wait.ForMetadata(err))
 	}
 
-	d.recordAs(&x.entry, calllog.ResultDropped)
+	d.recordAs(&x.entry, funcapi.ResultDropped)
 	return nil
 }
 
@@ -160,7 +161,7 @@ func (d *Dispatcher) applyFailure(x *execution, decision *retry.Decision) (again
 
 		x.call = registry.StillWaiting(ctx, d.o.Meta, x.call)
 		if len(x.call) == 0 { // their trigger was removed, or another node ran them
-			d.recordAs(&x.entry, calllog.ResultDropped)
+			d.recordAs(&x.entry, funcapi.ResultDropped)
 			return nil
 		}
 		if now := &x.call[0]; now.Event.Step != first.Event.Step || now.Attempt != first.Attempt {
@@ -181,11 +182,11 @@ func (d *Dispatcher) applyFailure(x *execution, decision *retry.Decision) (again
 		x.active.noteLetters(x.call)
 		d.letters.add(x.call)
 		d.letters.forget(f.replaces)
-		d.recordAs(&x.entry, calllog.ResultDead)
+		d.recordAs(&x.entry, funcapi.ResultDead)
 		return nil
 	}
 
-	d.recordAs(&x.entry, calllog.ResultFailed)
+	d.recordAs(&x.entry, funcapi.ResultFailed)
 	for i := range again {
 		again[i].Attempt, again[i].Error, again[i].StoredStage = first.Attempt+1, f.report.Error, f.report.Stage
 	}
@@ -207,8 +208,8 @@ func (d *Dispatcher) proposeFailure(ctx context.Context, call []fs.Invocation, f
 }
 
 // recordPostponed logs a run that has used no attempt, if the decision has an entry for it.
-func (d *Dispatcher) recordPostponed(e *calllog.Entry, decision *retry.Decision) {
-	e.Result = calllog.ResultPostponed
+func (d *Dispatcher) recordPostponed(e *funcapi.Entry, decision *retry.Decision) {
+	e.Result = funcapi.ResultPostponed
 	if decision.CountOnly {
 		calllog.CountOnly(d.o.Output, e)
 	} else if decision.Error != "" {
@@ -216,7 +217,7 @@ func (d *Dispatcher) recordPostponed(e *calllog.Entry, decision *retry.Decision)
 	}
 }
 
-func (d *Dispatcher) recordAs(e *calllog.Entry, result string) {
+func (d *Dispatcher) recordAs(e *funcapi.Entry, result string) {
 	e.Result = result
 	d.record(e)
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/retry"
 	"github.com/wakefs/wakefs/triggers/run"
@@ -64,8 +64,8 @@ func (d *Dispatcher) Cancel(ctx context.Context, trigger string, ids []fs.Invoca
 	return events, d.Refresh(ctx)
 }
 
-func (d *Dispatcher) recordCanceled(call []fs.Invocation, e *calllog.Entry) {
-	e.Result = calllog.ResultDead
+func (d *Dispatcher) recordCanceled(call []fs.Invocation, e *funcapi.Entry) {
+	e.Result = funcapi.ResultDead
 	e.Error = errCanceled.Error()
 	d.letters.add(call)
 	d.record(e)

@@ -11,8 +11,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -22,7 +22,7 @@ import (
 
 // python returns a cluster, and a function that runs Python on it in one call. It returns the log
 // entry, whose output is Python's.
-func python(t *testing.T, source string) (*cluster, func(args string) calllog.Entry) {
+func python(t *testing.T, source string) (*cluster, func(args string) funcapi.Entry) {
 	t.Helper()
 	testkit.NeedFUSE(t)
 	programs, err := worker.AllowPrograms([]string{"python3"}, nil)
@@ -48,7 +48,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 `, source)})
 	must(t, err)
-	return c, func(args string) calllog.Entry {
+	return c, func(args string) funcapi.Entry {
 		t.Helper()
 		st, err := c.disks.(servers)[1].Status(t.Context()) // or a slow test would lose its disk
 		must(t, err)

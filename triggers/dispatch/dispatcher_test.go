@@ -15,6 +15,7 @@ import (
 	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers/calllog"
@@ -175,7 +176,7 @@ func (c *cluster) until(what string, check func() error) {
 	testkit.Eventually(c.t, what, func() error {
 		err := check()
 		if err != nil {
-			entries, _ := c.out.Since(0, func(*calllog.Entry) bool { return true })
+			entries, _ := c.out.Since(0, func(*funcapi.Entry) bool { return true })
 			err = fmt.Errorf("%w\nthe log: %+v", err, entries[max(0, len(entries)-5):])
 		}
 		return err
@@ -228,9 +229,9 @@ func dispatchSettle(t *testing.T) {
 	}
 	time.Sleep(time.Hour + time.Minute)
 	c.until("both are handled once", c.ended("t", 2))
-	var entries []calllog.Entry
+	var entries []funcapi.Entry
 	c.until("the log has the entry", func() error { // the log is written after the commit
-		entries, _ = c.out.Since(0, func(e *calllog.Entry) bool { return e.Path == "/in/a" })
+		entries, _ = c.out.Since(0, func(e *funcapi.Entry) bool { return e.Path == "/in/a" })
 		if len(entries) == 0 {
 			return errors.New("no entry yet")
 		}
@@ -282,9 +283,9 @@ func TestDispatchBatch(t *testing.T) {
 	}
 	c.run()
 	c.until("two batches", c.ended("t", 20))
-	var entries []calllog.Entry
+	var entries []funcapi.Entry
 	c.until("their log", func() error {
-		entries, _ = c.out.Since(0, func(e *calllog.Entry) bool { return e.Result == "done" })
+		entries, _ = c.out.Since(0, func(e *funcapi.Entry) bool { return e.Result == "done" })
 		if len(entries) < 2 {
 			return fmt.Errorf("%+v", entries)
 		}
@@ -301,14 +302,14 @@ func TestDispatchBatch(t *testing.T) {
 		if s := c.stats("t"); s.Dead != 10 || s.Failed != 20 || s.Backlog != 0 {
 			return fmt.Errorf("%+v", s)
 		}
-		entries, _ = c.out.Since(0, func(e *calllog.Entry) bool { return e.Error != "" })
+		entries, _ = c.out.Since(0, func(e *funcapi.Entry) bool { return e.Error != "" })
 		if len(entries) < 11 {
 			return fmt.Errorf("the log of the failures: %+v", entries) // the log is written last
 		}
 		return nil
 	})
 	if len(entries) != 11 || len(entries[0].Batch) != 10 ||
-		slices.ContainsFunc(entries[1:], func(e calllog.Entry) bool { return len(e.Batch) > 0 || e.Result != "dead" }) {
+		slices.ContainsFunc(entries[1:], func(e funcapi.Entry) bool { return len(e.Batch) > 0 || e.Result != "dead" }) {
 		t.Errorf("the log of the failures: %+v", entries)
 	}
 	c.stop()
@@ -423,8 +424,8 @@ func TestLogReopened(t *testing.T) {
 	name := path.Join(t.TempDir(), "functions.jsonl")
 	l, err := calllog.OpenLog(name)
 	must(t, err)
-	must(t, l.Add(calllog.Entry{Trigger: "a", Output: strings.Repeat("long ", 1<<20)}))
-	must(t, l.Add(calllog.Entry{Trigger: "b"}))
+	must(t, l.Add(funcapi.Entry{Trigger: "a", Output: strings.Repeat("long ", 1<<20)}))
+	must(t, l.Add(funcapi.Entry{Trigger: "b"}))
 	must(t, l.Close())
 	f, err := os.OpenFile(name, os.O_APPEND|os.O_WRONLY, 0)
 	must(t, err)
@@ -432,7 +433,7 @@ func TestLogReopened(t *testing.T) {
 	must(t, errors.Join(err, f.Close()))
 	l, err = calllog.OpenLog(name)
 	must(t, err)
-	list, _ := l.Since(0, func(*calllog.Entry) bool { return true })
+	list, _ := l.Since(0, func(*funcapi.Entry) bool { return true })
 	if len(list) != 2 || len(list[0].Output) != 5<<20 || list[1].Trigger != "b" {
 		t.Errorf("%d entries", len(list))
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -38,7 +38,7 @@ func TestNoRequestBeforeEarlierCallsAreDurable(t *testing.T) {
 	must(t, err)
 	trigger := registry.Registration(prog)
 	call := []fs.Invocation{{Event: fs.Event{Path: srv.URL}}}
-	err = d.local.Attempt(t.Context(), &trigger, prog, call, new(calllog.Entry), nil).Err
+	err = d.local.Attempt(t.Context(), &trigger, prog, call, new(funcapi.Entry), nil).Err
 	if _, usesNoAttempt := errors.AsType[*run.FailoverError](err); !usesNoAttempt || sent.Load() {
 		t.Errorf("sent: %t; %v", sent.Load(), err)
 	}
@@ -71,7 +71,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 	trigger := registry.Registration(prog)
 	call := []fs.Invocation{{Event: fs.Event{Path: address}}}
-	err = d.local.Attempt(t.Context(), &trigger, prog, call, new(calllog.Entry), nil).Err
+	err = d.local.Attempt(t.Context(), &trigger, prog, call, new(funcapi.Entry), nil).Err
 	if _, usesNoAttempt := errors.AsType[*run.FailoverError](err); !usesNoAttempt {
 		t.Errorf("the call has connected, or used an attempt: %v", err)
 	}

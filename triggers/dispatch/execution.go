@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/retry"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
 	"github.com/wakefs/wakefs/triggers/run"
@@ -19,7 +19,7 @@ type execution struct {
 
 	active  *activeCall
 	trigger fs.Trigger // with the budget that applies
-	entry   calllog.Entry
+	entry   funcapi.Entry
 	used    sched.Usage
 
 	history   retry.History
@@ -40,7 +40,7 @@ func (d *Dispatcher) execute(c *activeCall, prog *script.Program, a admission) (
 	var capped []string
 	x.trigger.Budget, capped = d.Budget(&x.trigger)
 	x.used.Size = bytesOf(a.shown)
-	calllog.SetResumed(&x.entry, c.resumed)
+	x.entry.Resumed = c.resumed
 	d.executed.Add(1)
 	defer d.blockOthers(x, false)
 

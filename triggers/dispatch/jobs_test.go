@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/dispatch/passes"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -53,7 +53,7 @@ func (s *stage) pathsOfRuns(name string) (paths []string) {
 	return paths
 }
 
-func (s *stage) passes(name string) []passes.Progress {
+func (s *stage) passes(name string) []funcapi.PassProgress {
 	list, err := s.d.Passes(s.t.Context(), name)
 	must(s.t, err)
 	return list
@@ -365,7 +365,7 @@ func TestOneScheduledRunWaits(t *testing.T) {
 		if !slices.Equal(seconds, []int{1, 2, 22, 23, 24}) {
 			t.Errorf("it has run for the seconds %v", seconds)
 		}
-		skips, _ := s.out.Since(0, func(e *calllog.Entry) bool { return e.Result == calllog.ResultSkipped })
+		skips, _ := s.out.Since(0, func(e *funcapi.Entry) bool { return e.Result == funcapi.ResultSkipped })
 		if len(skips) != 1 || !strings.Contains(skips[0].Error, "skipped until") {
 			t.Errorf("the log has %+v", skips)
 		}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
@@ -37,8 +37,8 @@ func hereAndElsewhere(t *testing.T, play func(*scene) worker.Outcome, test func(
 }
 
 // results returns the results of the calls in the log, and the last entry.
-func (s *stage) results() (results string, last calllog.Entry) {
-	list, _ := s.out.Since(0, func(e *calllog.Entry) bool { return e.Invocation != 0 })
+func (s *stage) results() (results string, last funcapi.Entry) {
+	list, _ := s.out.Since(0, func(e *funcapi.Entry) bool { return e.Invocation != 0 })
 	for _, last = range list {
 		results += last.Result + " "
 	}

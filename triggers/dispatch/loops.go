@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi/chain"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
-	"github.com/wakefs/wakefs/triggers/run/chain"
 )
 
 // The metadata stops a loop when one of its events gets too deep; see fs.Event.Loop. The scheduler

@@ -8,7 +8,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
 	"github.com/wakefs/wakefs/triggers/dispatch/passes"
@@ -27,7 +27,7 @@ func (d *Dispatcher) StartPass(ctx context.Context, t *fs.Trigger, plan *passes.
 
 // CancelPasses ends a function's passes with the given globs, or all if over is empty. Calls that
 // have begun go on. It returns how far the passes had got.
-func (d *Dispatcher) CancelPasses(ctx context.Context, trigger, over string) ([]passes.Progress, error) {
+func (d *Dispatcher) CancelPasses(ctx context.Context, trigger, over string) ([]funcapi.PassProgress, error) {
 	d.mu.Lock()
 	t := d.mu.triggers[trigger]
 	d.mu.Unlock()
@@ -42,7 +42,7 @@ func (d *Dispatcher) AheadOfPasses(ctx context.Context, t *fs.Trigger) (func(*pa
 }
 
 // Passes describes a function's passes over files, oldest first.
-func (d *Dispatcher) Passes(ctx context.Context, trigger string) ([]passes.Progress, error) {
+func (d *Dispatcher) Passes(ctx context.Context, trigger string) ([]funcapi.PassProgress, error) {
 	return d.passes.Progress(ctx, trigger)
 }
 
@@ -80,9 +80,9 @@ func (d passQueue) Discard(ctx context.Context, trigger string, ids []fs.Invocat
 	return ids, nil
 }
 
-func (d passQueue) Outdated(t *fs.Trigger, p *passes.Progress) {
+func (d passQueue) Outdated(t *fs.Trigger, p *funcapi.PassProgress) {
 	e := run.EntryOf([]fs.Invocation{{Trigger: t.Name, Event: fs.Event{Type: fs.EventEvery, Time: d.o.Clock()}}}, t, d.o.Clock())
-	e.Result, e.Attempt = calllog.ResultDropped, 0
+	e.Result, e.Attempt = funcapi.ResultDropped, 0
 	e.Error = fmt.Sprintf("the pass over %s has ended with %s left, because this version has other globs",
 		p.Over, english.Plural(int(p.Canceled), "file", ""))
 	d.record(&e)
@@ -126,7 +126,7 @@ func (d *Dispatcher) beginPasses(c *activeCall, call []fs.Invocation) (others []
 		return nil, err
 	}
 
-	e.Result = calllog.ResultDone
+	e.Result = funcapi.ResultDone
 	e.Output = fmt.Sprintf("wakefs: began a pass over %s\n", english.Plural(int(plan.Total), "file", ""))
 	d.record(&e)
 	return others, nil

@@ -12,9 +12,9 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/triggers/calllog"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -392,7 +392,7 @@ func TestPreviewOnANodeWithThePrograms(t *testing.T) {
 		s.function("video", "//wake:allow run ffmpeg")
 		list, err := s.meta.Triggers(t.Context())
 		must(t, err)
-		preview := func() (calllog.Entry, error) {
+		preview := func() (funcapi.Entry, error) {
 			return s.d.Preview(t.Context(), &list[0], fs.Event{Type: fs.EventArrive})
 		}
 		if _, err := preview(); err == nil || !strings.Contains(err.Error(), "wakefs function allow video") {
@@ -411,7 +411,7 @@ func TestPreviewOnANodeWithThePrograms(t *testing.T) {
 		if err != nil || e.Result != "done" || e.Node != "b" || !slices.Contains(e.Effects, "create made") {
 			t.Errorf("a draft: %+v, %v", e, err)
 		}
-		if files := e.Previewed(); len(files) != 1 || files[0].Path != "/made" {
+		if files := e.Previewed; len(files) != 1 || files[0].Path != "/made" {
 			t.Errorf("the other node has sent the files %+v", files)
 		}
 		if _, err := s.meta.Lookup(t.Context(), fs.RootIno, "made"); fs.KindOf(err) != fs.KindNotFound {

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 	"github.com/wakefs/wakefs/triggers/run"
 )
 
@@ -15,7 +15,7 @@ import (
 // The delay is only in the leader's memory. sched/resumed.go has the rules for the later calls.
 
 // applyPostponed ends a call that has committed and postponed some events. It returns those events.
-func (d *Dispatcher) applyPostponed(x *execution, postponed calllog.Postponements) (again []fs.Invocation) {
+func (d *Dispatcher) applyPostponed(x *execution, postponed funcapi.Postponements) (again []fs.Invocation) {
 	var done []fs.Invocation
 	mayWait := d.mayPostpone(x.active)
 	for i, inv := range x.call {
@@ -35,14 +35,14 @@ func (d *Dispatcher) applyPostponed(x *execution, postponed calllog.Postponement
 	}
 
 	// The log must not name a postponed event as done.
-	calllog.SetPostponed(&x.entry, nil)
+	x.entry.Postponed = nil
 	if len(done) == 0 {
-		d.recordAs(&x.entry, calllog.ResultPostponed)
+		d.recordAs(&x.entry, funcapi.ResultPostponed)
 		return again
 	}
 
 	run.DescribeCall(&x.entry, done)
-	d.recordAs(&x.entry, calllog.ResultDone)
+	d.recordAs(&x.entry, funcapi.ResultDone)
 	d.dropSuperseded(x.active.ctx, done, &x.trigger, "has succeeded with a later content")
 	return again
 }

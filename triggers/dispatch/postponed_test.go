@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -96,7 +96,7 @@ func TestOverwrittenVersionIsListedAsSkipped(t *testing.T) {
 				time.Sleep(2 * time.Minute)
 
 				s.wantStats("f", 1, 0, 0, 0)
-				skipped, _ := s.out.Since(0, func(e *calllog.Entry) bool { return e.Result == calllog.ResultDropped })
+				skipped, _ := s.out.Since(0, func(e *funcapi.Entry) bool { return e.Result == funcapi.ResultDropped })
 				if len(skipped) != 1 || !strings.Contains(skipped[0].Error, "this version is skipped") {
 					t.Errorf("the log lists %+v", skipped)
 				}

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -13,10 +13,10 @@ import (
 // Preview calls a function for an event, discards its changes, and describes them in the entry. It
 // uses another node if this one lacks the function's programs. It returns an error only if the
 // function could not be called. A failure of the function is in the entry.
-func (d *Dispatcher) Preview(ctx context.Context, t *fs.Trigger, ev fs.Event) (calllog.Entry, error) {
+func (d *Dispatcher) Preview(ctx context.Context, t *fs.Trigger, ev fs.Event) (funcapi.Entry, error) {
 	prog, err := d.local.Program(ctx, t)
 	if err != nil {
-		return calllog.Entry{}, err
+		return funcapi.Entry{}, err
 	}
 	return d.preview(ctx, t, prog, nil, ev)
 }
@@ -24,7 +24,7 @@ func (d *Dispatcher) Preview(ctx context.Context, t *fs.Trigger, ev fs.Event) (c
 // PreviewDraft is like Preview for a script that is not saved. prog must be compiled from files.
 func (d *Dispatcher) PreviewDraft(
 	ctx context.Context, name string, files map[string]string, prog *script.Program, owner fs.Cred, ev fs.Event,
-) (calllog.Entry, error) {
+) (funcapi.Entry, error) {
 	t := registry.Registration(prog)
 	t.Owner = owner
 	return d.preview(ctx, &t, prog, script.Pack(name, files), ev)
@@ -32,13 +32,13 @@ func (d *Dispatcher) PreviewDraft(
 
 func (d *Dispatcher) preview(
 	ctx context.Context, t *fs.Trigger, prog *script.Program, draft []byte, ev fs.Event,
-) (calllog.Entry, error) {
+) (funcapi.Entry, error) {
 	budget, capped := d.Budget(t)
 	t = new(*t)
 	t.Budget = budget
 	call := []fs.Invocation{{Trigger: t.Name, Event: ev}}
 	e := run.EntryOf(call, t, d.o.Clock())
-	e.Result = calllog.ResultDone
+	e.Result = funcapi.ResultDone
 	e.Latency = 0
 	var err error
 	if n, here := run.GrantsOf(t, prog.Spec), run.NodeGrants(&d.o.Options); n.MetBy(here) {
@@ -48,7 +48,7 @@ func (d *Dispatcher) preview(
 	}
 	run.ExplainBudget(err, prog.Spec, capped)
 	if failed, ok := err.(*run.FunctionError); ok {
-		e.Result = calllog.ResultFailed
+		e.Result = funcapi.ResultFailed
 		e.Error = failed.Error()
 		return e, nil
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/hosttest"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -36,7 +37,7 @@ func (s *stage) registration() *fs.Trigger {
 }
 
 // wantProblems lets the calls run, and checks the problems of the only function, as NAME=TEXT.
-func (s *stage) wantProblems(want ...string) []registry.Problem {
+func (s *stage) wantProblems(want ...string) []funcapi.Problem {
 	s.t.Helper()
 	time.Sleep(20 * time.Second)
 

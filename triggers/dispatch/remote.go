@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
 	"github.com/wakefs/wakefs/triggers/run"
@@ -178,7 +178,7 @@ func (o *peerSet) anyIdleLocked() bool {
 // attempt runs Runner.Attempt on the best node for the call, and fails over to another if that node
 // is lost.
 func (d *Dispatcher) attempt(
-	c *activeCall, t *fs.Trigger, prog *script.Program, admitted *admission, e *calllog.Entry,
+	c *activeCall, t *fs.Trigger, prog *script.Program, admitted *admission, e *funcapi.Entry,
 ) run.CallEnd {
 	call, pass := admitted.shown, &admitted.pass
 	ctx, n := c.ctx, run.GrantsOf(t, prog.Spec)
@@ -353,7 +353,7 @@ func (d *Dispatcher) release(
 // this node, it takes no slot.
 func (d *Dispatcher) previewElsewhere(
 	ctx context.Context, t *fs.Trigger, n *run.NeededGrants, here []string, call []fs.Invocation, draft []byte,
-	e *calllog.Entry,
+	e *funcapi.Entry,
 ) error {
 	d.mu.Lock()
 	i := slices.IndexFunc(d.peers.list, func(p *peer) bool { return d.suitsLocked(p, n) })
@@ -372,10 +372,10 @@ func (d *Dispatcher) previewElsewhere(
 }
 
 // send sends a task to the node, and records its results in e. The response is nil if none arrived.
-func (p *Peer) send(ctx context.Context, q *run.Task, e *calllog.Entry) (*run.Response, run.CallEnd) {
+func (p *Peer) send(ctx context.Context, q *run.Task, e *funcapi.Entry) (*run.Response, run.CallEnd) {
 	run.NoteOutcome(e, &worker.Outcome{}) // clear the previous attempt
 	e.Effects, e.Wrote, e.Rejected = nil, nil, nil
-	calllog.SetPostponed(e, nil)
+	e.Postponed = nil
 	b, err := p.Ask(ctx, q.Append(nil))
 	a := new(run.Response)
 	if err == nil {
@@ -385,8 +385,8 @@ func (p *Peer) send(ctx context.Context, q *run.Task, e *calllog.Entry) (*run.Re
 		return nil, run.Failover(fmt.Errorf("the node did not respond: %w", err))
 	}
 	run.MergeAttempt(e, &a.Entry)
-	calllog.SetPreviewed(e, a.Previewed)
-	calllog.SetContended(e, a.Contended)
-	calllog.SetPostponed(e, a.Postponed)
+	e.Previewed = a.Previewed
+	e.Contended = a.Contended
+	e.Postponed = a.Postponed
 	return a, a.End()
 }

@@ -10,9 +10,9 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/fs/wire"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -122,12 +122,12 @@ func Handle(c *wake.Context, e wake.Event) error {
 `
 
 // entries waits for n calls in the log and returns them by node.
-func (c *cluster) entries(n int) map[string][]calllog.Entry {
+func (c *cluster) entries(n int) map[string][]funcapi.Entry {
 	c.t.Helper()
-	by := make(map[string][]calllog.Entry)
+	by := make(map[string][]funcapi.Entry)
 	c.until("all calls are in the log", func() error {
 		clear(by)
-		list, _ := c.out.Since(0, func(e *calllog.Entry) bool { return e.Invocation != 0 })
+		list, _ := c.out.Since(0, func(e *funcapi.Entry) bool { return e.Invocation != 0 })
 		for _, e := range list {
 			by[e.NodeID] = append(by[e.NodeID], e)
 		}
@@ -275,7 +275,7 @@ func TestAllowlistMustMatch(t *testing.T) {
 	list, err := c.meta.Triggers(t.Context())
 	must(t, err)
 	q := run.Task{Trigger: list[0], Call: []fs.Invocation{{ID: 1, Trigger: "t"}}}
-	a, end := m.c.d.peers.list[0].send(t.Context(), &q, &calllog.Entry{})
+	a, end := m.c.d.peers.list[0].send(t.Context(), &q, &funcapi.Entry{})
 	if failover, ok := end.Err.(*run.FailoverError); !ok || !failover.Unfit || a == nil {
 		t.Errorf("the unfit node responded %+v, %v", a, end.Err)
 	}

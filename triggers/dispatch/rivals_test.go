@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
@@ -132,13 +132,13 @@ func TestFailureAfterNetworkAndConflict(t *testing.T) {
 		wantRuns   int
 		want       string
 	}{
-		"once":            {failure: noLuck, failures: 1, wantRuns: 2, want: calllog.ResultDone},
-		"once, permanent": {failure: permanent, failures: 1, wantRuns: 2, want: calllog.ResultDone},
-		"three times":     {failure: noLuck, failures: 3, wantRuns: 4, want: calllog.ResultDone},
-		"always":          {failure: noLuck, failures: always, wantRuns: 4, want: calllog.ResultDead},
-		"no conflict":     {failure: noLuck, failures: 1, noRival: true, wantRuns: 1, want: calllog.ResultDead},
-		"server down":     {failure: noLuck, failures: 1, serverDown: true, wantRuns: 1, want: calllog.ResultDead},
-		"asks to wait":    {failure: later, failures: 1, wantRuns: 1, want: calllog.ResultPostponed},
+		"once":            {failure: noLuck, failures: 1, wantRuns: 2, want: funcapi.ResultDone},
+		"once, permanent": {failure: permanent, failures: 1, wantRuns: 2, want: funcapi.ResultDone},
+		"three times":     {failure: noLuck, failures: 3, wantRuns: 4, want: funcapi.ResultDone},
+		"always":          {failure: noLuck, failures: always, wantRuns: 4, want: funcapi.ResultDead},
+		"no conflict":     {failure: noLuck, failures: 1, noRival: true, wantRuns: 1, want: funcapi.ResultDead},
+		"server down":     {failure: noLuck, failures: 1, serverDown: true, wantRuns: 1, want: funcapi.ResultDead},
+		"asks to wait":    {failure: later, failures: 1, wantRuns: 1, want: funcapi.ResultPostponed},
 	} {
 		for _, node := range []string{"a", "b"} {
 			t.Run(name+"/on "+node, func(t *testing.T) {
@@ -181,7 +181,7 @@ func TestFailureAfterNetworkAndConflict(t *testing.T) {
 						t.Errorf("it has run %d times, want %d times on %s", len(runs), tt.wantRuns, node)
 					}
 					own := strings.TrimPrefix(last.Error, "again in 1h0m0s: ")
-					if results != tt.want || tt.want != calllog.ResultDone && !strings.HasPrefix(own, "no luck") {
+					if results != tt.want || tt.want != funcapi.ResultDone && !strings.HasPrefix(own, "no luck") {
 						t.Errorf("the log has %q with the error %q, want %q", results, last.Error, tt.want)
 					}
 				})

@@ -5,10 +5,10 @@ import (
 	"errors"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
-	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // run takes a picked call through the steps 4 to 8. It returns the invocations that go back to the
@@ -58,7 +58,7 @@ func (d *Dispatcher) awaitScript(ctx context.Context, call []fs.Invocation, t *f
 	if ctx.Err() != nil {
 		return call
 	}
-	if errs := (script.Errors)(nil); errors.As(err, &errs) {
+	if errs := (funcapi.ScriptErrors)(nil); errors.As(err, &errs) {
 		if _, known := d.broken.LoadOrStore(t.Name+"@"+t.Version, true); !known {
 			d.o.Log.Error("a function no longer compiles; its events wait until it is saved again", "trigger", t.Name,
 				"err", err)
@@ -80,7 +80,7 @@ func (d *Dispatcher) drop(ctx context.Context, call []fs.Invocation) error {
 	return d.requeue(ctx, op)
 }
 
-func (d *Dispatcher) record(e *calllog.Entry) { calllog.AddOrWarn(d.o.Output, *e, d.o.Log) }
+func (d *Dispatcher) record(e *funcapi.Entry) { calllog.AddOrWarn(d.o.Output, *e, d.o.Log) }
 
 // bytesOf returns the total size of a call's files.
 func bytesOf(call []fs.Invocation) (n int64) {

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/retry"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 	"github.com/wakefs/wakefs/triggers/run"
 )
 

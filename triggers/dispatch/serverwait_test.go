@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -86,7 +86,7 @@ func TestCallsWaitForTheirServer(t *testing.T) {
 					t.Errorf("on %s, it has put off an event for %v", node, waited)
 				}
 				results, _ := s.results()
-				if tries, logged := len(s.runs("f")), strings.Count(results, calllog.ResultPostponed); tries < 40 || tries > 60 || logged != 10 {
+				if tries, logged := len(s.runs("f")), strings.Count(results, funcapi.ResultPostponed); tries < 40 || tries > 60 || logged != 10 {
 					t.Errorf("on %s, two events were tried %d times in an hour, and logged %d times", node, tries, logged)
 				}
 				for _, run := range s.runs("f") {

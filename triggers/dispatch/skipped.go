@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch/passes"
 	"github.com/wakefs/wakefs/triggers/run"
@@ -35,7 +35,7 @@ func (d *Dispatcher) skips(ctx context.Context, t *fs.Trigger, runs *scheduledRu
 
 	if runs.skipped == 0 {
 		e := run.EntryOf([]fs.Invocation{{Trigger: t.Name, Event: fs.Event{Type: fs.EventEvery, Time: at}}}, t, d.o.Clock())
-		e.Result, e.Attempt, e.Latency = calllog.ResultSkipped, 0, 0
+		e.Result, e.Attempt, e.Latency = funcapi.ResultSkipped, 0, 0
 		e.Error = "scheduled runs are skipped until " + until
 		d.record(&e)
 	}
@@ -49,7 +49,7 @@ func (d *Dispatcher) earlierRun(ctx context.Context, t *fs.Trigger, runs *schedu
 	if err != nil {
 		return "", err
 	}
-	if slices.ContainsFunc(list, func(p passes.Progress) bool { return p.Scheduled && p.Walking }) {
+	if slices.ContainsFunc(list, func(p funcapi.PassProgress) bool { return p.Scheduled && p.Walking }) {
 		return "the last pass has reached all of its files", nil
 	}
 

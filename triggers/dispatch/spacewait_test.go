@@ -7,8 +7,8 @@ import (
 
 	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/retry"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -37,12 +37,12 @@ func TestCallsWaitForSpace(t *testing.T) {
 
 				s.wantStats("f", 0, 0, 0, 1)
 				s.wantReasons("it waits for space: the disks are full; delete files, or add a disk")
-				if results, last := s.results(); len(s.runs("f")) != 1 || results != calllog.ResultPostponed {
+				if results, last := s.results(); len(s.runs("f")) != 1 || results != funcapi.ResultPostponed {
 					t.Errorf("it ran %d times, and logged %q: %s", len(s.runs("f")), results, last.Error)
 				}
 
 				time.Sleep(spaceRetry)
-				if results, _ := s.results(); len(s.runs("f")) != 2 || strings.Contains(results, calllog.ResultFailed) {
+				if results, _ := s.results(); len(s.runs("f")) != 2 || strings.Contains(results, funcapi.ResultFailed) {
 					t.Errorf("much later, it has run %d times, and logged %q", len(s.runs("f")), results)
 				}
 

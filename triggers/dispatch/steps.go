@@ -7,9 +7,10 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch/admit"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 )
 
 // nextStep returns the invocations of a call that has committed and asked to be called again, as
@@ -81,17 +82,11 @@ func (d *Dispatcher) atPresentStep(c *activeCall) ([]fs.Invocation, error) {
 	return []fs.Invocation{picked}, nil
 }
 
-// Stepping describes an event that is handled in steps.
-type Stepping struct {
-	ID    fs.InvocationID `json:"id"`
-	Steps uint64          `json:"steps"` // how many have committed
-}
-
 // maxStepping limits the result of Dispatcher.Stepping.
 const maxStepping = 10
 
 // Stepping returns the oldest events of a function that have asked for a further step.
-func (d *Dispatcher) Stepping(trigger string) (list []Stepping) {
+func (d *Dispatcher) Stepping(trigger string) (list []funcapi.Stepping) {
 	d.mu.Lock()
 	steps, isBatch := d.mu.q.Stepping(trigger), d.mu.triggers[trigger].Batch > 0
 	d.mu.Unlock()
@@ -101,7 +96,7 @@ func (d *Dispatcher) Stepping(trigger string) (list []Stepping) {
 
 	ids := slices.Sorted(maps.Keys(steps))
 	for _, id := range ids[:min(len(ids), maxStepping)] {
-		list = append(list, Stepping{id, steps[id]})
+		list = append(list, funcapi.Stepping{id, steps[id]})
 	}
 	return list
 }

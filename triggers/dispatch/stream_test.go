@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -98,7 +98,7 @@ func TestStreamedBodies(t *testing.T) {
 		if !testkit.Race {
 			trigger.Budget.Memory = 14 * mib
 		}
-		var e calllog.Entry
+		var e funcapi.Entry
 		err := c.d.local.Attempt(t.Context(), &trigger, prog,
 			[]fs.Invocation{{Event: fs.Event{Path: srv.URL + tt.url, OldPath: tt.from}}}, &e, nil).Err
 		if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) ||

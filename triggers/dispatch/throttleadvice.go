@@ -3,8 +3,8 @@ package dispatch
 import (
 	"slices"
 
-	"github.com/wakefs/wakefs/triggers/calllog"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
+	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -15,8 +15,8 @@ type throttleNote struct {
 }
 
 // noteThrottle records the version that a call runs, and the file of its conflict, if it had one.
-func (d *Dispatcher) noteThrottle(spec *script.Spec, e *calllog.Entry) {
-	file := calllog.Contended(e)
+func (d *Dispatcher) noteThrottle(spec *script.Spec, e *funcapi.Entry) {
+	file := e.Contended
 	if file != "" || d.throttleNoteOf(spec.Name, spec.Version).spec == nil {
 		d.throttleNotes.Store(spec.Name, throttleNote{spec, file})
 	}
@@ -50,7 +50,7 @@ func (d *Dispatcher) adviseThrottleLocked(trigger string, r wait.Reason) wait.Re
 
 // isInHome reports whether a file is in the lasting home folder of a function around a command.
 func isInHome(spec *script.Spec, file string) bool {
-	return slices.ContainsFunc(spec.Params, func(p script.Param) bool {
+	return slices.ContainsFunc(spec.Params, func(p funcapi.Param) bool {
 		return p.Name == "State" && script.Within(file, p.Value+"/.home")
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
 	"github.com/wakefs/wakefs/triggers/run"
 )
@@ -63,7 +63,7 @@ func (d *Dispatcher) suitableLocked(n *run.NeededGrants, here bool) (ids []strin
 
 // noteFailedNode records the node of a failed attempt. It returns a line for a dead letter that
 // names all nodes that were tried, or "" if the node cannot matter.
-func (d *Dispatcher) noteFailedNode(call []fs.Invocation, e *calllog.Entry) string {
+func (d *Dispatcher) noteFailedNode(call []fs.Invocation, e *funcapi.Entry) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 

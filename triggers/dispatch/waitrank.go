@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 )
 
 // This file ranks the reasons for which events wait. Package wait words them.

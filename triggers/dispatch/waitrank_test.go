@@ -3,7 +3,7 @@ package dispatch
 import (
 	"time"
 
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 )
 
 // waitFor returns a function's wait with that cause, or zero.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/watch"
 )
@@ -13,8 +14,8 @@ import (
 func TestUnnamedWatchHidesNoGap(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
-		q := watch.WatchRequest{Name: "w", Events: "arrive", Globs: []string{"/*"}, NoWait: true}
-		askNewLeader := func() ([]watch.WatchEvent, error) {
+		q := funcapi.WatchRequest{Name: "w", Events: "arrive", Globs: []string{"/*"}, NoWait: true}
+		askNewLeader := func() ([]funcapi.WatchEvent, error) {
 			w, err := watch.NewWatches(t.Context(), c.meta, func(fs.Ino) bool { return false }, c.clock)
 			must(t, err)
 			return w.Next(t.Context(), q)
@@ -40,7 +41,7 @@ func TestWatchWithoutWaitingOutlastsStall(t *testing.T) {
 		c.keepAlive()
 		w, err := watch.NewWatches(t.Context(), slowQueue{c.meta, 2 * watch.WatchPoll}, func(fs.Ino) bool { return false }, c.clock)
 		must(t, err)
-		q := watch.WatchRequest{Name: "w", Keep: true, Events: "arrive", Globs: []string{"/*"}, NoWait: true}
+		q := funcapi.WatchRequest{Name: "w", Keep: true, Events: "arrive", Globs: []string{"/*"}, NoWait: true}
 		_, err = w.Next(t.Context(), q)
 		must(t, err)
 
@@ -57,7 +58,7 @@ func TestWatchForWholeFiles(t *testing.T) {
 		c.keepAlive()
 		w, err := watch.NewWatches(t.Context(), c.d.o.Feed, nil, c.clock)
 		must(t, err)
-		q := watch.WatchRequest{Name: "w", Keep: true, Events: "ready", Globs: []string{"/*"}}
+		q := funcapi.WatchRequest{Name: "w", Keep: true, Events: "ready", Globs: []string{"/*"}}
 		want := func(delivered string) {
 			t.Helper()
 			events, err := w.Next(t.Context(), q)

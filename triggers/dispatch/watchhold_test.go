@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/watch"
 )
@@ -17,13 +18,13 @@ type durableWatch struct {
 	leader *watch.Watches
 }
 
-var durableRule = watch.WatchRequest{Name: "w", Keep: true, Events: "ready", Globs: []string{"/*"}, NoWait: true}
+var durableRule = funcapi.WatchRequest{Name: "w", Keep: true, Events: "ready", Globs: []string{"/*"}, NoWait: true}
 
 func newDurableWatch(t *testing.T) *durableWatch {
 	w := &durableWatch{cluster: newClusterWith(t, new(recordingPool))}
 	w.keepAlive()
 	w.elect()
-	w.ask("a", func(q *watch.HoldRequest) { q.Take = true })
+	w.ask("a", func(q *funcapi.WatchHoldRequest) { q.Take = true })
 	return w
 }
 
@@ -33,9 +34,9 @@ func (w *durableWatch) elect() {
 	must(w.t, err)
 }
 
-func (w *durableWatch) ask(client string, change func(*watch.HoldRequest)) watch.Hold {
+func (w *durableWatch) ask(client string, change func(*funcapi.WatchHoldRequest)) funcapi.WatchHold {
 	w.t.Helper()
-	q := watch.HoldRequest{WatchRequest: durableRule, Client: watch.Holder{ID: client}}
+	q := funcapi.WatchHoldRequest{WatchRequest: durableRule, Client: funcapi.WatchHolder{ID: client}}
 	if change != nil {
 		change(&q)
 	}
@@ -45,7 +46,7 @@ func (w *durableWatch) ask(client string, change func(*watch.HoldRequest)) watch
 }
 
 // wantHold compares the holder, and the path and failed attempts of each event.
-func (w *durableWatch) wantHold(h watch.Hold, want string) {
+func (w *durableWatch) wantHold(h funcapi.WatchHold, want string) {
 	w.t.Helper()
 	got := h.Holder.ID + ":"
 	for _, e := range h.Events {
@@ -65,15 +66,17 @@ func (w *durableWatch) letters() []fs.Invocation {
 // giveUp makes a dead letter of the oldest event.
 func (w *durableWatch) giveUp() fs.InvocationID {
 	e := w.ask("a", nil).Events[0]
-	w.ask("a", func(q *watch.HoldRequest) { q.Failed = &watch.Failure{ID: e.ID, Attempt: e.Attempts, GiveUp: true} })
+	w.ask("a", func(q *funcapi.WatchHoldRequest) {
+		q.Failed = &funcapi.WatchFailure{ID: e.ID, Attempt: e.Attempts, GiveUp: true}
+	})
 	return e.ID
 }
 
 func TestDurableWatchHasOneHolder(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		w := newDurableWatch(t)
-		take := func(q *watch.HoldRequest) { q.Take = true }
-		w.wantHold(w.ask("b", func(q *watch.HoldRequest) { q.Globs = []string{"/other"} }), "a:")
+		take := func(q *funcapi.WatchHoldRequest) { q.Take = true }
+		w.wantHold(w.ask("b", func(q *funcapi.WatchHoldRequest) { q.Globs = []string{"/other"} }), "a:")
 		w.write("/f", "x")
 		first := w.ask("a", nil)
 		w.wantHold(first, "a: /f 0")
@@ -85,14 +88,16 @@ func TestDurableWatchHasOneHolder(t *testing.T) {
 			t.Error("the holder cannot tell that the leader has changed")
 		}
 
-		w.wantHold(w.ask("b", func(q *watch.HoldRequest) { q.Take, q.Replaces = true, "a" }), "b: /f 0")
-		w.wantHold(w.ask("c", func(q *watch.HoldRequest) { q.Take, q.Replaces = true, "a" }), "b:")
-		w.ask("a", func(q *watch.HoldRequest) { q.Failed = &watch.Failure{ID: first.Events[0].ID, GiveUp: true} })
-		_, err := w.leader.Release(t.Context(), watch.ReleaseRequest{Name: "w", Holder: "a"})
+		w.wantHold(w.ask("b", func(q *funcapi.WatchHoldRequest) { q.Take, q.Replaces = true, "a" }), "b: /f 0")
+		w.wantHold(w.ask("c", func(q *funcapi.WatchHoldRequest) { q.Take, q.Replaces = true, "a" }), "b:")
+		w.ask("a", func(q *funcapi.WatchHoldRequest) {
+			q.Failed = &funcapi.WatchFailure{ID: first.Events[0].ID, GiveUp: true}
+		})
+		_, err := w.leader.Release(t.Context(), funcapi.WatchReleaseRequest{Name: "w", Holder: "a"})
 		must(t, err)
 		w.wantHold(w.ask("b", nil), "b: /f 0")
 
-		_, err = w.leader.Release(t.Context(), watch.ReleaseRequest{Name: "w"})
+		_, err = w.leader.Release(t.Context(), funcapi.WatchReleaseRequest{Name: "w"})
 		must(t, err)
 		w.wantHold(w.ask("b", nil), ":")
 		w.wantHold(w.ask("c", take), "c: /f 0")
@@ -103,10 +108,10 @@ func TestWatchGivesNoEventsToReleasedHolder(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		w := newDurableWatch(t)
 		time.AfterFunc(time.Second, func() {
-			w.ask("b", func(q *watch.HoldRequest) { q.Take, q.Replaces = true, "a" })
+			w.ask("b", func(q *funcapi.WatchHoldRequest) { q.Take, q.Replaces = true, "a" })
 			w.write("/f", "x")
 		})
-		w.wantHold(w.ask("a", func(q *watch.HoldRequest) { q.NoWait = false }), "b:")
+		w.wantHold(w.ask("a", func(q *funcapi.WatchHoldRequest) { q.NoWait = false }), "b:")
 		time.Sleep(time.Second) // until the write has returned
 	})
 }
@@ -124,7 +129,7 @@ func TestWatchOfEarlierReleaseStandsBy(t *testing.T) {
 			t.Errorf("beside the holder: %v, %v", events, err)
 		}
 
-		_, err := w.leader.Release(t.Context(), watch.ReleaseRequest{Name: "w", Holder: "a"})
+		_, err := w.leader.Release(t.Context(), funcapi.WatchReleaseRequest{Name: "w", Holder: "a"})
 		must(t, err)
 		if events, err := w.leader.Next(t.Context(), q); len(events) != 1 {
 			t.Errorf("after the holder: %v, %v", events, err)
@@ -139,9 +144,9 @@ func TestWatchKeepsAttemptsAndDeadLetters(t *testing.T) {
 		w.write("/good", "x")
 		id := w.ask("a", nil).Events[0].ID
 		for range 2 { // as after a lost response
-			w.wantHold(w.ask("a", func(q *watch.HoldRequest) {
+			w.wantHold(w.ask("a", func(q *funcapi.WatchHoldRequest) {
 				q.One = true
-				q.Failed = &watch.Failure{ID: id, Error: strings.Repeat("é", 5000)}
+				q.Failed = &funcapi.WatchFailure{ID: id, Error: strings.Repeat("é", 5000)}
 			}), "a: /bad 1")
 			w.elect()
 		}
@@ -157,10 +162,10 @@ func TestWatchKeepsAttemptsAndDeadLetters(t *testing.T) {
 		}
 
 		time.AfterFunc(time.Second, func() {
-			_, err := w.leader.Requeue(t.Context(), watch.RequeueRequest{Name: "w"})
+			_, err := w.leader.Requeue(t.Context(), funcapi.WatchRequeueRequest{Name: "w"})
 			must(t, err)
 		})
-		w.wantHold(w.ask("a", func(q *watch.HoldRequest) {
+		w.wantHold(w.ask("a", func(q *funcapi.WatchHoldRequest) {
 			q.NoWait = false
 			q.Done = []fs.InvocationID{good.Events[0].ID, good.Events[0].ID, id}
 		}), "a: /bad 0")
@@ -181,19 +186,19 @@ func TestWatchLetterEndsWithItsCause(t *testing.T) {
 			w.giveUp()
 			w.write("/f", "corrected")
 			corrected := w.ask("a", nil).Events[0].ID
-			w.ask("a", func(q *watch.HoldRequest) { q.Done = []fs.InvocationID{corrected} })
+			w.ask("a", func(q *funcapi.WatchHoldRequest) { q.Done = []fs.InvocationID{corrected} })
 			if dead := w.letters(); len(dead) != 1 || dead[0].ID != other {
 				t.Fatalf("after a corrected file, the dead letters are %+v", dead)
 			}
 		}
 
-		w.ask("a", func(q *watch.HoldRequest) { q.Name, q.Take = "second", true })
-		_, err := w.leader.Requeue(t.Context(), watch.RequeueRequest{Name: "second", IDs: []fs.InvocationID{other}, Drop: true})
+		w.ask("a", func(q *funcapi.WatchHoldRequest) { q.Name, q.Take = "second", true })
+		_, err := w.leader.Requeue(t.Context(), funcapi.WatchRequeueRequest{Name: "second", IDs: []fs.InvocationID{other}, Drop: true})
 		if fs.KindOf(err) != fs.KindNotFound {
 			t.Errorf("dropping the letter of another watch: %v", err)
 		}
 
-		_, err = w.leader.Next(t.Context(), watch.WatchRequest{Name: "w", Forget: true})
+		_, err = w.leader.Next(t.Context(), funcapi.WatchRequest{Name: "w", Forget: true})
 		must(t, err)
 		w.wantHold(w.ask("b", nil), ":")
 		if dead := w.letters(); len(dead) != 0 {

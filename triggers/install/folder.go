@@ -11,6 +11,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -130,7 +131,7 @@ func Read(fsys iofs.FS, name, main string) (paths []string, files map[string]str
 }
 
 // ReadLock returns the lock of the script at main, or nil if it has none.
-func ReadLock(fsys iofs.FS, main string) *Lock {
+func ReadLock(fsys iofs.FS, main string) *funcapi.Lock {
 	info, err := iofs.Stat(fsys, LockPath(main))
 	if err != nil || !info.Mode().IsRegular() || info.Size() > script.MaxSource {
 		return nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/run/host"
@@ -36,7 +37,7 @@ type Installer struct {
 
 // Run carries out a request, or only plans it. t is the function's registration, or nil. When Run
 // returns, the files are saved, and the deployer has yet to make them live.
-func (in *Installer) Run(ctx context.Context, q *Request, t *fs.Trigger) (p *Plan, err error) {
+func (in *Installer) Run(ctx context.Context, q *funcapi.InstallRequest, t *fs.Trigger) (p *Plan, err error) {
 	var written []fs.Ino
 	err = in.transact(ctx, func(v *view) (commit bool, err error) {
 		w := &writer{view: v, in: in}
@@ -79,8 +80,8 @@ func (in *Installer) transact(ctx context.Context, f func(*view) (commit bool, e
 }
 
 // run plans a request, and writes its files in the speculation.
-func (in *Installer) run(w *writer, q *Request, t *fs.Trigger) (*Plan, error) {
-	if q.Action != Set {
+func (in *Installer) run(w *writer, q *funcapi.InstallRequest, t *fs.Trigger) (*Plan, error) {
+	if q.Action != funcapi.Set {
 		if err := CheckName(q.Name); err != nil {
 			return nil, err
 		}
@@ -93,7 +94,7 @@ func (in *Installer) run(w *writer, q *Request, t *fs.Trigger) (*Plan, error) {
 	var now *Present
 	if old != nil {
 		now = &old.Present
-		if q.Action == Set {
+		if q.Action == funcapi.Set {
 			main = old.paths[0]
 		}
 	}
@@ -139,26 +140,26 @@ type saved struct {
 }
 
 // find reads the function that a request is about. It returns nil if there is none.
-func (in *Installer) find(v *view, q *Request, t *fs.Trigger) (*saved, error) {
+func (in *Installer) find(v *view, q *funcapi.InstallRequest, t *fs.Trigger) (*saved, error) {
 	if t == nil {
 		return nil, nil
 	}
 	if in.Cred.UID != 0 && in.Cred.UID != t.Owner.UID {
-		return nil, q.refuse("another user has a function of this name")
+		return nil, refuse(q, "another user has a function of this name")
 	}
 	if registry.IsMissing(t) && !registry.HasScript(t) {
 		return in.findMissing(v, q, t)
 	}
 	main, attr, err := in.locate(v, t)
 	if fs.KindOf(err) == fs.KindNotFound {
-		return nil, q.refuse("its script has just been removed or replaced, or it is a watch; " +
+		return nil, refuse(q, "its script has just been removed or replaced, or it is a watch; "+
 			"try again, or choose another name")
 	}
 	if err != nil {
 		return nil, err
 	}
 	if from, err := v.spec.GetXattr(v.ctx, attr.Ino, deploy.PublishedAttr); err == nil {
-		return nil, q.refuse("its script is published from %s: change it there", from)
+		return nil, refuse(q, "its script is published from %s: change it there", from)
 	}
 	s := &saved{attr: attr, Present: Present{Owner: t.Owner.UID, Version: t.Version, Refused: t.Refused != ""}}
 	if s.paths, s.Files, err = Read(v, t.Name, main); err != nil {
@@ -173,10 +174,10 @@ func (in *Installer) find(v *view, q *Request, t *fs.Trigger) (*saved, error) {
 }
 
 // findMissing is find for a function that has only its registration left.
-func (in *Installer) findMissing(v *view, q *Request, t *fs.Trigger) (*saved, error) {
+func (in *Installer) findMissing(v *view, q *funcapi.InstallRequest, t *fs.Trigger) (*saved, error) {
 	switch {
-	case q.Action == Set:
-		return nil, q.refuse("its script is missing; save or install it again first")
+	case q.Action == funcapi.Set:
+		return nil, refuse(q, "its script is missing; save or install it again first")
 	case t.Version == "":
 		return nil, nil
 	}
@@ -190,7 +191,7 @@ func (in *Installer) findMissing(v *view, q *Request, t *fs.Trigger) (*saved, er
 	}
 	now := Present{Files: live, Live: live, Owner: t.Owner.UID, Version: t.Version, Refused: true, Missing: true}
 	if label != "" {
-		now.Lock = &Lock{Label: label}
+		now.Lock = &funcapi.Lock{Label: label}
 	}
 	return &saved{Present: now, attr: fs.Attr{UID: t.Owner.UID, GID: t.Owner.GID}}, nil
 }
@@ -240,7 +241,7 @@ func (in *Installer) locate(v *view, t *fs.Trigger) (string, fs.Attr, error) {
 // lockOf returns the lock of the script at main, or nil. A lock is trusted if no other user can
 // have written it. Any other loses its label, by which an apply would take the function for its
 // own.
-func (in *Installer) lockOf(v *view, main string) (l *Lock, trusted bool) {
+func (in *Installer) lockOf(v *view, main string) (l *funcapi.Lock, trusted bool) {
 	a, err := v.lookup(LockPath(main))
 	l = ReadLock(v, main)
 	if l == nil || err != nil {
@@ -254,26 +255,16 @@ func (in *Installer) lockOf(v *view, main string) (l *Lock, trusted bool) {
 	return l, trusted
 }
 
-// An Origin says where a function was installed from.
-type Origin struct {
-	Lock
-	// Trusted is false if a user other than the Installer's may have written the lock.
-	Trusted bool `json:"trusted"`
-	// Differs says that the version has other files than those installed: it is edited or rolled
-	// back.
-	Differs bool `json:"differs,omitempty"`
-}
-
 // Origin returns where a function was installed from, or nil. files, unless nil, are those of one
 // of its versions.
-func (in *Installer) Origin(ctx context.Context, t *fs.Trigger, files map[string]string) (o *Origin, err error) {
+func (in *Installer) Origin(ctx context.Context, t *fs.Trigger, files map[string]string) (o *funcapi.Origin, err error) {
 	err = in.transact(ctx, func(v *view) (bool, error) {
 		main, _, err := in.locate(v, t)
 		if err != nil {
 			return false, err
 		}
 		if l, trusted := in.lockOf(v, main); l != nil {
-			o = &Origin{Lock: *l, Trusted: trusted, Differs: len(files) > 0 && l.SHA256 != Sum(t.Name, files)}
+			o = &funcapi.Origin{Lock: *l, Trusted: trusted, Differs: len(files) > 0 && l.SHA256 != Sum(t.Name, files)}
 		}
 		return false, nil
 	})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -57,7 +58,7 @@ func (w *world) write(who fs.Cred, p, text string) {
 }
 
 // run carries out a request, and registers the result as the deployer would.
-func (w *world) run(q Request) error {
+func (w *world) run(q funcapi.InstallRequest) error {
 	if q.Name == "" {
 		q.Name = "f"
 	}
@@ -105,7 +106,7 @@ func (w *world) read(p string) string {
 }
 
 // refused makes a request that must fail, and leave all as it was.
-func (w *world) refused(q Request, why string) {
+func (w *world) refused(q funcapi.InstallRequest, why string) {
 	w.t.Helper()
 	before := w.tree("/")
 	if err := w.run(q); err == nil || !strings.Contains(err.Error(), why) {
@@ -125,7 +126,7 @@ func withData(data map[string]string) map[string]string {
 func TestLifeOfAnInstallation(t *testing.T) {
 	w := newWorld(t)
 	large := strings.Repeat("0123456789", 50_000)
-	first := Request{Action: Install, Files: withData(map[string]string{"data/old/a": large}), Owner: &ada, DryRun: true}
+	first := funcapi.InstallRequest{Action: funcapi.Install, Files: withData(map[string]string{"data/old/a": large}), Owner: &ada, DryRun: true}
 	must(t, w.run(first))
 	w.expect("")
 	first.DryRun = false
@@ -138,8 +139,8 @@ func TestLifeOfAnInstallation(t *testing.T) {
 	_, err := w.files.SetAttr(t.Context(), &root, &fs.SetAttr{Ino: w.live.Source, Set: fs.SetMode, Mode: 0o600})
 	must(t, err)
 	w.write(ada, "/triggers/f/NOTES", "")
-	must(t, w.run(Request{Action: Set, Values: map[string]string{"In": "/private"}}))
-	next := Request{Action: Upgrade, Files: withData(map[string]string{"data/b": ""})}
+	must(t, w.run(funcapi.InstallRequest{Action: funcapi.Set, Values: map[string]string{"In": "/private"}}))
+	next := funcapi.InstallRequest{Action: funcapi.Upgrade, Files: withData(map[string]string{"data/b": ""})}
 	must(t, w.run(next))
 	w.expect("f:1001:755 [NOTES:1001:644 data:1001:755 [b:1001:600] f.go:1001:600 f.lock:0:644 f.params:1001:600]")
 
@@ -156,10 +157,10 @@ func TestPlantedNamesAreNotUsed(t *testing.T) {
 	w.write(root, "/etc/passwd", "root")
 	w.make(bob, "/triggers/link", fs.ModeSymlink|0o777, "/etc")
 	w.make(bob, "/triggers/bobs", fs.ModeDir|0o777, "")
-	named := func(name string, force bool, owner *fs.Cred) Request {
+	named := func(name string, force bool, owner *fs.Cred) funcapi.InstallRequest {
 		files, err := Rename(version(""), "f", name)
 		must(t, err)
-		return Request{Action: Apply, Name: name, Files: files, Force: force, Owner: owner}
+		return funcapi.InstallRequest{Action: funcapi.Apply, Name: name, Files: files, Force: force, Owner: owner}
 	}
 	w.refused(named("link", false, nil), "/triggers/link exists")
 	w.refused(named("link", true, nil), "is a link")
@@ -167,9 +168,9 @@ func TestPlantedNamesAreNotUsed(t *testing.T) {
 	w.refused(named("bobs", false, nil), "/triggers/bobs exists")
 	w.refused(named("bobs.f", false, &root), "user 1002 owns /triggers/bobs")
 
-	must(t, w.run(Request{Action: Install, Files: version(""), Owner: &bob}))
+	must(t, w.run(funcapi.InstallRequest{Action: funcapi.Install, Files: version(""), Owner: &bob}))
 	w.make(bob, "/triggers/f/data", fs.ModeSymlink|0o777, "/etc")
-	upgrade := Request{Action: Upgrade, Files: withData(map[string]string{"data/passwd": "bob"}), Force: true}
+	upgrade := funcapi.InstallRequest{Action: funcapi.Upgrade, Files: withData(map[string]string{"data/passwd": "bob"}), Force: true}
 	w.refused(upgrade, "is a link")
 
 	dir, _, err := w.files.Parent(t.Context(), "/triggers/f/data")
@@ -186,11 +187,11 @@ func TestPlantedNamesAreNotUsed(t *testing.T) {
 
 func TestUnreviewedFileDoesNotJoin(t *testing.T) {
 	w := newWorld(t)
-	must(t, w.run(Request{Action: Install, Files: version("")}))
+	must(t, w.run(funcapi.InstallRequest{Action: funcapi.Install, Files: version("")}))
 	w.make(root, "/triggers/f/data", fs.ModeDir|0o755, "")
 	w.write(root, "/triggers/f/data/mine", "")
-	w.refused(Request{Action: Upgrade, Files: withData(map[string]string{"data/mine": "theirs"})}, "no part of the function")
-	w.refused(Request{Action: Upgrade, Files: withData(map[string]string{"data/a": ""})}, "would become part of it")
+	w.refused(funcapi.InstallRequest{Action: funcapi.Upgrade, Files: withData(map[string]string{"data/mine": "theirs"})}, "no part of the function")
+	w.refused(funcapi.InstallRequest{Action: funcapi.Upgrade, Files: withData(map[string]string{"data/a": ""})}, "would become part of it")
 }
 
 func TestUsersInstallWithTheirRights(t *testing.T) {
@@ -199,13 +200,13 @@ func TestUsersInstallWithTheirRights(t *testing.T) {
 	w.in.Cred = ada
 	files, err := Rename(version(""), "f", "closed.f")
 	must(t, err)
-	w.refused(Request{Action: Install, Name: "closed.f", Files: files}, "/triggers/closed/f")
-	w.refused(Request{Action: Install, Files: version(""), Owner: &root}, "only root")
-	must(t, w.run(Request{Action: Apply, Files: version(""), Lock: Lock{Source: "/root/private", Label: "ci"}}))
+	w.refused(funcapi.InstallRequest{Action: funcapi.Install, Name: "closed.f", Files: files}, "/triggers/closed/f")
+	w.refused(funcapi.InstallRequest{Action: funcapi.Install, Files: version(""), Owner: &root}, "only root")
+	must(t, w.run(funcapi.InstallRequest{Action: funcapi.Apply, Files: version(""), Lock: funcapi.Lock{Source: "/root/private", Label: "ci"}}))
 	w.expect("closed:0:755 [] f:1001:755 [f.go:1001:644 f.lock:1001:644]")
 
 	w.in.Cred = bob
-	w.refused(Request{Action: Set, Values: map[string]string{"In": "/b"}}, "another user")
+	w.refused(funcapi.InstallRequest{Action: funcapi.Set, Values: map[string]string{"In": "/b"}}, "another user")
 	w.in.Cred = root
 	if o, err := w.in.Origin(t.Context(), w.live, nil); err != nil || o.Trusted || o.Label != "" {
 		t.Errorf("root takes a user's lock for %+v, %v", o, err)
@@ -215,7 +216,7 @@ func TestUsersInstallWithTheirRights(t *testing.T) {
 // TestConcurrentEditIsKept edits the function between the reads of a request and its commit.
 func TestConcurrentEditIsKept(t *testing.T) {
 	w := newWorld(t)
-	must(t, w.run(Request{Action: Install, Files: version("")}))
+	must(t, w.run(funcapi.InstallRequest{Action: funcapi.Install, Files: version("")}))
 	for _, p := range []string{"/triggers/f/f.params", "/triggers/f/f.go"} {
 		edit := "In: /edited\n"
 		if path.Ext(p) == ".go" {
@@ -229,7 +230,7 @@ func TestConcurrentEditIsKept(t *testing.T) {
 			return
 		}
 		want := edit
-		err := w.run(Request{Action: Upgrade, Files: version("", wordParam)})
+		err := w.run(funcapi.InstallRequest{Action: funcapi.Upgrade, Files: version("", wordParam)})
 		if got := w.read(p); got != want {
 			t.Errorf("%s has lost an edit, and has %q; the error is %v", p, got, err)
 		}

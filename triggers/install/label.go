@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 )
@@ -41,11 +42,11 @@ func (w *writer) ownerOfLabel(label string) (owner fs.Cred, err error) {
 }
 
 // remember records the label and the owner of a request. Only root's are trusted.
-func (w *writer) remember(q *Request) error {
-	if q.Action == Set || w.in.Cred.UID != 0 {
+func (w *writer) remember(q *funcapi.InstallRequest) error {
+	if q.Action == funcapi.Set || w.in.Cred.UID != 0 {
 		return nil
 	}
-	if q.Action == Apply && q.Owner != nil {
+	if q.Action == funcapi.Apply && q.Owner != nil {
 		if err := w.note(ownerNote(q.Lock.Label), fmt.Sprintf("%d:%d", q.Owner.UID, q.Owner.GID)); err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 func TestLabelRemembersItsOwner(t *testing.T) {
@@ -12,7 +13,7 @@ func TestLabelRemembersItsOwner(t *testing.T) {
 		files, err := Rename(version(""), "f", name)
 		must(t, err)
 		w.live = nil
-		must(t, w.run(Request{Action: Apply, Name: name, Files: files, Lock: Lock{Label: label}, Owner: owner}))
+		must(t, w.run(funcapi.InstallRequest{Action: funcapi.Apply, Name: name, Files: files, Lock: funcapi.Lock{Label: label}, Owner: owner}))
 		a, err := w.files.Resolve(t.Context(), absolute(ScriptPath(name)), false)
 		must(t, err)
 		return a.UID
@@ -29,10 +30,10 @@ func TestInstallIntoFolderThatWasLeft(t *testing.T) {
 	w := newWorld(t)
 	w.make(root, "/triggers/f", fs.ModeDir|0o755, "")
 	w.write(root, "/triggers/f/NOTES", "")
-	must(t, w.run(Request{Action: Install, Files: version("")}))
+	must(t, w.run(funcapi.InstallRequest{Action: funcapi.Install, Files: version("")}))
 	w.expect("f:0:755 [NOTES:0:644 f.go:0:644 f.lock:0:644]")
 
 	w = newWorld(t)
 	w.make(bob, "/triggers/f", fs.ModeDir|0o755, "")
-	w.refused(Request{Action: Install, Files: version("")}, "exists")
+	w.refused(funcapi.InstallRequest{Action: funcapi.Install, Files: version("")}, "exists")
 }

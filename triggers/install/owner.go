@@ -7,6 +7,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/layout"
 )
@@ -16,11 +17,11 @@ import (
 
 // chooseOwner decides whom the new files belong to, and returns the user that the function will run
 // as. That is the one user other than root who owns its script or a folder above it.
-func (w *writer) chooseOwner(q *Request, main string, old *saved) (uid uint32, err error) {
+func (w *writer) chooseOwner(q *funcapi.InstallRequest, main string, old *saved) (uid uint32, err error) {
 	w.owner = w.in.Owner
 	switch {
 	case q.Owner != nil && w.in.Cred.UID != 0:
-		return 0, q.refuse("only root can choose a function's owner")
+		return 0, refuse(q, "only root can choose a function's owner")
 	case q.Owner != nil:
 		w.owner = *q.Owner
 		w.chown = old != nil && !old.Missing && !belongsTo(&old.attr, q.Owner)
@@ -28,7 +29,7 @@ func (w *writer) chooseOwner(q *Request, main string, old *saved) (uid uint32, e
 		w.owner = w.in.Cred
 	case old != nil:
 		w.owner = fs.Cred{UID: old.attr.UID, GID: old.attr.GID}
-	case q.Action == Apply:
+	case q.Action == funcapi.Apply:
 		if w.owner, err = w.ownerOfLabel(q.Lock.Label); err != nil {
 			return 0, err
 		}
@@ -48,7 +49,7 @@ func (w *writer) chooseOwner(q *Request, main string, old *saved) (uid uint32, e
 	case holder.UID == 0 || holder.UID == w.owner.UID:
 		return w.owner.UID, nil
 	case chosen:
-		return 0, q.refuse("it cannot run as %s, because user %d owns %s; to share a folder, give it to root",
+		return 0, refuse(q, "it cannot run as %s, because user %d owns %s; to share a folder, give it to root",
 			userText(w.owner.UID), holder.UID, absolute(folder))
 	case old == nil:
 		w.owner = fs.Cred{UID: holder.UID, GID: holder.GID}
@@ -91,7 +92,7 @@ func (w *writer) giveAway(a *fs.Attr) error {
 
 // checkAuthors returns an error if the wrong user may have written one of a function's files. The
 // deployer refuses such a file, but could no longer tell once it is saved again as the owner's.
-func (in *Installer) checkAuthors(v *view, q *Request, old *saved) error {
+func (in *Installer) checkAuthors(v *view, q *funcapi.InstallRequest, old *saved) error {
 	holder, _, err := v.holder(path.Dir(old.paths[0]))
 	if err != nil {
 		return err
@@ -107,7 +108,7 @@ func (in *Installer) checkAuthors(v *view, q *Request, old *saved) error {
 			return at(name, err)
 		}
 		if refused != "" {
-			return q.refuse("%s", refused)
+			return refuse(q, "%s", refused)
 		}
 	}
 	return nil
@@ -115,7 +116,7 @@ func (in *Installer) checkAuthors(v *view, q *Request, old *saved) error {
 
 // checkNoOtherScript returns an error if there is a script below home that is not among the
 // function's own files. It would change owner with that folder, and without a review.
-func (w *writer) checkNoOtherScript(q *Request, home string, own map[string]string) error {
+func (w *writer) checkNoOtherScript(q *funcapi.InstallRequest, home string, own map[string]string) error {
 	return iofs.WalkDir(w.view, home, func(name string, e iofs.DirEntry, err error) error {
 		_, isOwn := own[name]
 		switch {
@@ -124,7 +125,7 @@ func (w *writer) checkNoOtherScript(q *Request, home string, own map[string]stri
 		case e.IsDir() && !layout.IsNamespace(e.Name()):
 			return iofs.SkipDir
 		case e.Type().IsRegular() && layout.IsScript(e.Name()) && !isOwn:
-			return q.refuse("a new owner of its folder would also change the rights of %q; move that script away first",
+			return refuse(q, "a new owner of its folder would also change the rights of %q; move that script away first",
 				absolute(name))
 		}
 		return nil

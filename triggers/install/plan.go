@@ -9,61 +9,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// An Action is what a Request does, named like its command.
-type Action string
-
-// The actions.
-const (
-	Install Action = "install" // add a function; the values in its files are ignored
-	Upgrade Action = "upgrade" // replace the files of an installation, and keep its values
-	Apply   Action = "apply"   // add or replace a function, with the values in its files
-	Set     Action = "set"     // change the values of any function
-)
-
-// A Request asks for a change of one function.
-type Request struct {
-	Action Action `json:"action"`
-	Name   string `json:"name"`
-	// Files are keyed for Name, as package script takes them; see Rename. Set has none.
-	Files map[string]string `json:"files,omitempty"`
-	// Private makes the files that are written readable by their owner alone.
-	Private bool `json:"private,omitempty"`
-	// Lock says where Files came from. Its SHA256 is computed.
-	Lock   Lock              `json:"lock"`
-	Values map[string]string `json:"values,omitempty"`
-	Reset  []string          `json:"reset,omitempty"` // parameters that get their defaults again
-	// Owner is the user and group that it runs as. Without one, a function keeps its owner, and a
-	// new one gets the owner of its folder, or that of its label, or else Installer.Owner.
-	Owner *fs.Cred `json:"owner,omitempty"`
-	// Force replaces files that were edited, or that were not installed by this action. For Set, it
-	// replaces files that are not live with those that are.
-	Force      bool `json:"force,omitempty"`
-	AllowWider bool `json:"allow_wider,omitempty"` // Set needs no such consent
-	DryRun     bool `json:"dry_run,omitempty"`
-	// Token, if set, is that of the plan which the user has agreed to.
-	Token string `json:"token,omitempty"`
-}
-
-// A Plan is what a Request does, for review.
+// A Plan is what a request does: its review, and the files.
 type Plan struct {
-	Name     string         `json:"name"`
-	Version  string         `json:"version"`
-	Previous string         `json:"previous,omitempty"` // the live version before
-	Owner    uint32         `json:"owner"`
-	Lock     *Lock          `json:"lock,omitempty"` // nil for Set
-	Params   []script.Param `json:"params,omitempty"`
-	Rights   []Line         `json:"rights"`            // see Describe
-	Changes  []Line         `json:"changes,omitempty"` // see Changes
-	Wider    []Line         `json:"wider,omitempty"`   // see Wider
-	// New says that there was no such function, and Same that there is nothing to change.
-	New  bool `json:"new,omitempty"`
-	Same bool `json:"same,omitempty"`
-	// Token identifies the plan, and the state that it starts from.
-	Token string `json:"token"`
+	funcapi.Plan
 
 	// Before are the files of the live version, if any, and Files those of the new one.
 	Before, Files map[string]string `json:"-"`
@@ -73,7 +25,7 @@ type Plan struct {
 // Present is a function as a Request finds it.
 type Present struct {
 	Files map[string]string // as they are saved
-	Lock  *Lock             // nil if it has none
+	Lock  *funcapi.Lock     // nil if it has none
 	Owner uint32
 	// Live are the files of the live version, and Version is its name. Both may be empty.
 	Live    map[string]string
@@ -83,17 +35,17 @@ type Present struct {
 }
 
 // Decide returns the plan for a request, under which the function runs as owner. now is nil if
-// there is no such function. An error in the function's files is of type script.Errors.
-func Decide(q *Request, now *Present, owner uint32) (*Plan, error) {
+// there is no such function. An error in the function's files is of type funcapi.ScriptErrors.
+func Decide(q *funcapi.InstallRequest, now *Present, owner uint32) (*Plan, error) {
 	if now != nil && now.Missing && now.Owner != owner {
-		return nil, q.refuse("the name is kept for a function of %s, whose script is missing; "+
+		return nil, refuse(q, "the name is kept for a function of %s, whose script is missing; "+
 			"choose another name, or run `wakefs function remove %s` first", userText(now.Owner), q.Name)
 	}
-	files, err := q.baseFiles(now)
+	files, err := baseFiles(q, now)
 	if err != nil {
 		return nil, err
 	}
-	if files, err = q.withValues(files); err != nil {
+	if files, err = withValues(q, files); err != nil {
 		return nil, err
 	}
 	if now != nil {
@@ -103,11 +55,11 @@ func Decide(q *Request, now *Present, owner uint32) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{
+	p := &Plan{Files: files, Spec: spec, Plan: funcapi.Plan{
 		Name: q.Name, Version: spec.Version, Owner: owner, Params: spec.Params, Rights: Describe(spec, owner),
-		New: now == nil, Files: files, Spec: spec,
-	}
-	if q.Action != Set {
+		New: now == nil,
+	}}
+	if q.Action != funcapi.Set {
 		if err := checkFolder(q.Name, files); err != nil {
 			return nil, err
 		}
@@ -117,7 +69,7 @@ func Decide(q *Request, now *Present, owner uint32) (*Plan, error) {
 	if now != nil {
 		p.compare(now)
 	}
-	if q.Action == Install { // the user agrees to all of its rights
+	if q.Action == funcapi.Install { // the user agrees to all of its rights
 		p.Wider = nil
 	}
 	state, _ := json.Marshal([]any{p, now, q.Owner}) // it cannot fail for these
@@ -125,9 +77,9 @@ func Decide(q *Request, now *Present, owner uint32) (*Plan, error) {
 	p.Token = hex.EncodeToString(sum[:])
 	switch {
 	case q.Token != "" && q.Token != p.Token:
-		return nil, q.refuse("it has changed since the review, so nothing was done; try again")
-	case len(p.Wider) > 0 && !q.AllowWider && !q.DryRun && q.Action != Set:
-		return nil, q.refuse("it would get wider rights; if you agree to that, pass --allow-wider")
+		return nil, refuse(q, "it has changed since the review, so nothing was done; try again")
+	case len(p.Wider) > 0 && !q.AllowWider && !q.DryRun && q.Action != funcapi.Set:
+		return nil, refuse(q, "it would get wider rights; if you agree to that, pass --allow-wider")
 	}
 	return p, nil
 }
@@ -142,7 +94,7 @@ func (p *Plan) compare(now *Present) {
 	p.Same = unchanged && !now.Refused && p.Owner == now.Owner
 	old, err := script.Parse(p.Name, now.Live)
 	if err != nil {
-		p.Wider = slices.DeleteFunc(slices.Clone(p.Rights), func(l Line) bool { return l.Text == "none" || l.What == "budget" })
+		p.Wider = slices.DeleteFunc(slices.Clone(p.Rights), func(l funcapi.ReviewLine) bool { return l.Text == "none" || l.What == "budget" })
 		return
 	}
 	p.Changes = Changes(old, p.Spec)
@@ -151,21 +103,21 @@ func (p *Plan) compare(now *Present) {
 
 // baseFiles returns the function's new files with the values that they start from, or the reason
 // why the request may not replace what is there.
-func (q *Request) baseFiles(now *Present) (map[string]string, error) {
+func baseFiles(q *funcapi.InstallRequest, now *Present) (map[string]string, error) {
 	files := maps.Clone(q.Files)
-	if q.Action != Apply {
+	if q.Action != funcapi.Apply {
 		delete(files, script.ParamsFile(q.Name))
 	}
-	mayAdd := q.Action == Install || q.Action == Apply
+	mayAdd := q.Action == funcapi.Install || q.Action == funcapi.Apply
 	switch {
-	case !slices.Contains([]Action{Install, Upgrade, Apply, Set}, q.Action):
-		return nil, q.refuse("the node does not know this action")
+	case !slices.Contains([]funcapi.Action{funcapi.Install, funcapi.Upgrade, funcapi.Apply, funcapi.Set}, q.Action):
+		return nil, refuse(q, "the node does not know this action")
 	case now == nil && mayAdd:
 		return files, nil
 	case now == nil:
-		return nil, q.refuse("no such function; see `wakefs function list`")
-	case q.Action == Install && !now.Missing:
-		return nil, q.refuse("the function exists; choose another --name, or use `wakefs function upgrade`")
+		return nil, refuse(q, "no such function; see `wakefs function list`")
+	case q.Action == funcapi.Install && !now.Missing:
+		return nil, refuse(q, "the function exists; choose another --name, or use `wakefs function upgrade`")
 	}
 	rolledBack := now.Version != "" && !now.Refused && !maps.Equal(now.Files, now.Live)
 	current := now.Files
@@ -179,39 +131,39 @@ func (q *Request) baseFiles(now *Present) (map[string]string, error) {
 		current[values] = now.Live[values]
 	}
 	if !q.Force {
-		if err := q.mayReplace(now, rolledBack); err != nil {
+		if err := mayReplace(q, now, rolledBack); err != nil {
 			return nil, err
 		}
 	}
 	switch q.Action {
-	case Set:
+	case funcapi.Set:
 		return current, nil
-	case Install, Upgrade:
-		return q.keepValues(files, current)
+	case funcapi.Install, funcapi.Upgrade:
+		return keepValues(q, files, current)
 	}
 	return files, nil
 }
 
 // mayReplace returns an error if the request would discard what only Force may.
-func (q *Request) mayReplace(now *Present, rolledBack bool) error {
+func mayReplace(q *funcapi.InstallRequest, now *Present, rolledBack bool) error {
 	switch lock := now.Lock; {
-	case q.Action == Set && rolledBack:
-		return q.refuse("it was rolled back to version %.10s, and its files still hold the version that you left; "+
+	case q.Action == funcapi.Set && rolledBack:
+		return refuse(q, "it was rolled back to version %.10s, and its files still hold the version that you left; "+
 			"save or upgrade it first, or pass --force to replace the files with the live version's", now.Version)
-	case q.Action == Set, q.Action == Install, now.Missing && lock == nil:
+	case q.Action == funcapi.Set, q.Action == funcapi.Install, now.Missing && lock == nil:
 		return nil
 	case lock == nil:
-		return q.refuse("the function exists, but was not installed by this command; --force replaces it")
+		return refuse(q, "the function exists, but was not installed by this command; --force replaces it")
 	case lock.Label != q.Lock.Label:
-		return q.refuse("the function was installed by %s; --force takes it over", lock.installer())
-	case q.Action == Upgrade && lock.SHA256 != Sum(q.Name, now.Files):
-		return q.refuse("its files were edited after they were installed, or replaced by `set --force`; " +
+		return refuse(q, "the function was installed by %s; --force takes it over", installerOf(lock))
+	case q.Action == funcapi.Upgrade && lock.SHA256 != Sum(q.Name, now.Files):
+		return refuse(q, "its files were edited after they were installed, or replaced by `set --force`; "+
 			"--force discards that")
 	}
 	return nil
 }
 
-func (l *Lock) installer() string {
+func installerOf(l *funcapi.Lock) string {
 	if l.Label == "" {
 		return "`wakefs function install`"
 	}
@@ -219,7 +171,7 @@ func (l *Lock) installer() string {
 }
 
 // keepValues gives files the explicit values in old, except those of parameters that are gone.
-func (q *Request) keepValues(files, old map[string]string) (map[string]string, error) {
+func keepValues(q *funcapi.InstallRequest, files, old map[string]string) (map[string]string, error) {
 	params, err := script.Params(q.Name, files)
 	if err != nil {
 		return nil, err
@@ -248,7 +200,7 @@ func stateDefaults(name string, files, live map[string]string) map[string]string
 }
 
 // withValues applies Reset and Values.
-func (q *Request) withValues(files map[string]string) (map[string]string, error) {
+func withValues(q *funcapi.InstallRequest, files map[string]string) (map[string]string, error) {
 	if len(q.Reset) > 0 {
 		params, _ := script.Params(q.Name, files) // a wrong value may be the one to remove
 		values, err := script.Values(q.Name, files)
@@ -257,7 +209,7 @@ func (q *Request) withValues(files map[string]string) (map[string]string, error)
 		}
 		for _, name := range q.Reset {
 			if _, given := values[name]; !given && valueText(params, name) == noParam {
-				return nil, q.refuse("it has no parameter %q; see `wakefs function show %s`", name, q.Name)
+				return nil, refuse(q, "it has no parameter %q; see `wakefs function show %s`", name, q.Name)
 			}
 		}
 		if files, err = script.UnsetValues(q.Name, files, q.Reset...); err != nil {
@@ -267,7 +219,7 @@ func (q *Request) withValues(files map[string]string) (map[string]string, error)
 	return script.SetValues(q.Name, files, q.Values)
 }
 
-func (q *Request) refuse(format string, args ...any) error {
+func refuse(q *funcapi.InstallRequest, format string, args ...any) error {
 	return fmt.Errorf("%s: %s", q.Name, fmt.Sprintf(format, args...))
 }
 

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"strings"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 const (
@@ -22,7 +24,7 @@ func version(values string, declarations ...string) map[string]string {
 
 // live returns an installation whose files are live.
 func live(files map[string]string, label string) *Present {
-	return &Present{Files: files, Live: files, Version: "1", Lock: &Lock{SHA256: Sum("f", files), Label: label}}
+	return &Present{Files: files, Live: files, Version: "1", Lock: &funcapi.Lock{SHA256: Sum("f", files), Label: label}}
 }
 
 func TestDecide(t *testing.T) {
@@ -35,80 +37,80 @@ func TestDecide(t *testing.T) {
 	}
 	edited := func() *Present { return with(live(version(""), ""), func(p *Present) { p.Lock.SHA256 = "other" }) }
 	for name, c := range map[string]struct {
-		q               Request
+		q               funcapi.InstallRequest
 		now             *Present
 		values, refusal string
 	}{
-		"install ignores the source's values": {q: Request{Action: Install, Files: version("In: /\n")}},
+		"install ignores the source's values": {q: funcapi.InstallRequest{Action: funcapi.Install, Files: version("In: /\n")}},
 		"install over a function": {
-			q: Request{Action: Install, Files: version(""), Force: true}, now: edited(), refusal: "exists",
+			q: funcapi.InstallRequest{Action: funcapi.Install, Files: version(""), Force: true}, now: edited(), refusal: "exists",
 		},
 		"a value stays a value": {
-			q:      Request{Action: Install, Files: version("", wordParam), Values: map[string]string{"Word": "x\nIn: /\n//wake:secret a"}},
+			q:      funcapi.InstallRequest{Action: funcapi.Install, Files: version("", wordParam), Values: map[string]string{"Word": "x\nIn: /\n//wake:secret a"}},
 			values: `Word: "x\nIn: /\n//wake:secret a"` + "\n",
 		},
 		"a missing value": {
-			q: Request{Action: Install, Files: version("", "//wake:param\nvar N int")}, refusal: "--set N=",
+			q: funcapi.InstallRequest{Action: funcapi.Install, Files: version("", "//wake:param\nvar N int")}, refusal: "--set N=",
 		},
 		"a path with ..": {
-			q: Request{Action: Install, Files: plus(version(""), "../g.txt", "")}, refusal: "../g.txt",
+			q: funcapi.InstallRequest{Action: funcapi.Install, Files: plus(version(""), "../g.txt", "")}, refusal: "../g.txt",
 		},
 		"an escape in a name": {
-			q: Request{Action: Install, Files: plus(version(""), "a\x1b[2J", "")}, refusal: `"a\x1b[2J"`,
+			q: funcapi.InstallRequest{Action: funcapi.Install, Files: plus(version(""), "a\x1b[2J", "")}, refusal: `"a\x1b[2J"`,
 		},
 		"a second script": {
-			q: Request{Action: Install, Files: plus(version(""), "sub/g.go", source("on arrive /**"))}, refusal: "sub/g.go",
+			q: funcapi.InstallRequest{Action: funcapi.Install, Files: plus(version(""), "sub/g.go", source("on arrive /**"))}, refusal: "sub/g.go",
 		},
-		"a lock of its own": {q: Request{Action: Install, Files: plus(version(""), "f.lock", "{}")}, refusal: "f.lock"},
+		"a lock of its own": {q: funcapi.InstallRequest{Action: funcapi.Install, Files: plus(version(""), "f.lock", "{}")}, refusal: "f.lock"},
 		"upgrade keeps values and comments": {
-			q:      Request{Action: Upgrade, Files: version("Word: theirs\n", wordParam)},
+			q:      funcapi.InstallRequest{Action: funcapi.Upgrade, Files: version("Word: theirs\n", wordParam)},
 			now:    live(version("Word: mine # why\n", wordParam), ""),
 			values: "Word: mine # why\n",
 		},
 		"upgrade drops the value of a parameter that is gone": {
-			q:   Request{Action: Upgrade, Files: version("")},
+			q:   funcapi.InstallRequest{Action: funcapi.Upgrade, Files: version("")},
 			now: live(version("In: /a\nWord: mine\n", wordParam), ""), values: "In: /a\n",
 		},
 		"upgrade after a rollback keeps the live values": {
-			q: Request{Action: Upgrade, Files: version("", wordParam)}, now: rolledBack(), values: "Word: good\n",
+			q: funcapi.InstallRequest{Action: funcapi.Upgrade, Files: version("", wordParam)}, now: rolledBack(), values: "Word: good\n",
 		},
-		"upgrade over edits":         {q: Request{Action: Upgrade, Files: version("")}, now: edited(), refusal: "edited"},
-		"upgrade over edits, forced": {q: Request{Action: Upgrade, Files: version(""), Force: true}, now: edited()},
-		"upgrade of nothing":         {q: Request{Action: Upgrade, Files: version("")}, refusal: "no such function"},
+		"upgrade over edits":         {q: funcapi.InstallRequest{Action: funcapi.Upgrade, Files: version("")}, now: edited(), refusal: "edited"},
+		"upgrade over edits, forced": {q: funcapi.InstallRequest{Action: funcapi.Upgrade, Files: version(""), Force: true}, now: edited()},
+		"upgrade of nothing":         {q: funcapi.InstallRequest{Action: funcapi.Upgrade, Files: version("")}, refusal: "no such function"},
 		"upgrade of what is applied": {
-			q: Request{Action: Upgrade, Files: version("")}, now: live(version(""), "ci"), refusal: `"ci"`,
+			q: funcapi.InstallRequest{Action: funcapi.Upgrade, Files: version("")}, now: live(version(""), "ci"), refusal: `"ci"`,
 		},
 		"a wider upgrade": {
-			q:   Request{Action: Upgrade, Files: version("", "//wake:secret a")},
+			q:   funcapi.InstallRequest{Action: funcapi.Upgrade, Files: version("", "//wake:secret a")},
 			now: live(version(""), ""), refusal: "--allow-wider",
 		},
 		"a wider value by apply": {
-			q:   Request{Action: Apply, Files: version("In: /\n"), Lock: Lock{Label: "ci"}},
+			q:   funcapi.InstallRequest{Action: funcapi.Apply, Files: version("In: /\n"), Lock: funcapi.Lock{Label: "ci"}},
 			now: live(version(""), "ci"), refusal: "--allow-wider",
 		},
 		"apply with another label": {
-			q:   Request{Action: Apply, Files: version(""), Lock: Lock{Label: "a"}},
+			q:   funcapi.InstallRequest{Action: funcapi.Apply, Files: version(""), Lock: funcapi.Lock{Label: "a"}},
 			now: live(version(""), "b"), refusal: "--force",
 		},
 		"another plan than the reviewed": {
-			q: Request{Action: Install, Files: version(""), Token: "0"}, refusal: "since the review",
+			q: funcapi.InstallRequest{Action: funcapi.Install, Files: version(""), Token: "0"}, refusal: "since the review",
 		},
 		"set": {
-			q: Request{Action: Set, Values: map[string]string{"In": "/b"}}, now: live(version(""), ""), values: "In: /b\n",
+			q: funcapi.InstallRequest{Action: funcapi.Set, Values: map[string]string{"In": "/b"}}, now: live(version(""), ""), values: "In: /b\n",
 		},
 		"reset": {
-			q: Request{Action: Set, Reset: []string{"In"}}, now: live(version("In: /b\n"), ""),
+			q: funcapi.InstallRequest{Action: funcapi.Set, Reset: []string{"In"}}, now: live(version("In: /b\n"), ""),
 			values: "# All parameters have their defaults, unless they are listed here.\n",
 		},
 		"reset of a misspelling": {
-			q: Request{Action: Set, Reset: []string{"Inn"}}, now: live(version(""), ""), refusal: "Inn",
+			q: funcapi.InstallRequest{Action: funcapi.Set, Reset: []string{"Inn"}}, now: live(version(""), ""), refusal: "Inn",
 		},
-		"set after a rollback": {q: Request{Action: Set}, now: rolledBack(), refusal: "rolled back"},
+		"set after a rollback": {q: funcapi.InstallRequest{Action: funcapi.Set}, now: rolledBack(), refusal: "rolled back"},
 		"set after a rollback, forced": {
-			q: Request{Action: Set, Force: true}, now: rolledBack(), values: "Word: good\n",
+			q: funcapi.InstallRequest{Action: funcapi.Set, Force: true}, now: rolledBack(), values: "Word: good\n",
 		},
 		"set corrects a refused value": {
-			q: Request{Action: Set, Values: map[string]string{"In": "/b"}}, values: "In: /b\n",
+			q: funcapi.InstallRequest{Action: funcapi.Set, Values: map[string]string{"In": "/b"}}, values: "In: /b\n",
 			now: with(live(version(""), ""), func(p *Present) {
 				p.Files = version("In: relative\n")
 				p.Refused = true

@@ -7,23 +7,17 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// A Line is one statement of a review, such as "requests" and a URL. Its text comes from the
-// function's author, and may have any characters.
-type Line struct {
-	What string `json:"what"`
-	Text string `json:"text"`
-}
-
 // Describe says what a function may do if it runs as a user.
-func Describe(s *script.Spec, owner uint32) []Line {
-	lines := []Line{{"runs as", userText(owner)}}
+func Describe(s *script.Spec, owner uint32) []funcapi.ReviewLine {
+	lines := []funcapi.ReviewLine{{"runs as", userText(owner)}}
 	add := func(what string, texts ...string) {
 		for _, text := range texts {
-			lines = append(lines, Line{what, text})
+			lines = append(lines, funcapi.ReviewLine{what, text})
 		}
 	}
 	orNone := func(what string, texts []string) {
@@ -89,28 +83,28 @@ const (
 //
 // Budgets, concurrency and rate limits are not rights: any function can use as much again in its
 // next call, and the node's settings cap them. Changes lists those.
-func Wider(old, next *script.Spec, oldOwner, owner uint32) (lines []Line) {
+func Wider(old, next *script.Spec, oldOwner, owner uint32) (lines []funcapi.ReviewLine) {
 	beyond := func(what string, had, wants []string, contain func([]string, string) bool) {
 		for _, text := range wants {
 			if !contain(had, text) {
-				lines = append(lines, Line{what, text})
+				lines = append(lines, funcapi.ReviewLine{what, text})
 			}
 		}
 	}
 	if owner != oldOwner {
-		lines = append(lines, Line{"runs as", userText(owner) + " instead of " + userText(oldOwner)})
+		lines = append(lines, funcapi.ReviewLine{"runs as", userText(owner) + " instead of " + userText(oldOwner)})
 	}
 	for i := range next.Rules {
 		if !next.Rules[i].IsPass() && !rulesContain(old.Rules, &next.Rules[i]) {
-			lines = append(lines, Line{"wakes on", ruleText(&next.Rules[i])})
+			lines = append(lines, funcapi.ReviewLine{"wakes on", ruleText(&next.Rules[i])})
 		}
 	}
 	if next.Every != "" && scheduleText(next) != scheduleText(old) {
-		lines = append(lines, Line{"wakes on", scheduleText(next)})
+		lines = append(lines, funcapi.ReviewLine{"wakes on", scheduleText(next)})
 	}
 	if old.Confined() {
 		if !next.Confined() {
-			lines = append(lines, Line{"files", allFiles(owner)})
+			lines = append(lines, funcapi.ReviewLine{"files", allFiles(owner)})
 		}
 		beyond("reads", slices.Concat(old.Read, old.Write), next.Read, foldersContain)
 		beyond("writes", old.Write, next.Write, foldersContain)
@@ -120,32 +114,32 @@ func Wider(old, next *script.Spec, oldOwner, owner uint32) (lines []Line) {
 	beyond("programs", old.Programs(), next.Programs(), slices.Contains)
 	beyond("node paths", old.NodePaths, next.NodePaths, foldersContain)
 	if next.Image != nil && (old.Image == nil || *old.Image != *next.Image) {
-		lines = append(lines, Line{"image", next.Image.String()})
+		lines = append(lines, funcapi.ReviewLine{"image", next.Image.String()})
 	}
 	if next.Compiled && !old.Compiled {
-		lines = append(lines, Line{"code", compiledText})
+		lines = append(lines, funcapi.ReviewLine{"code", compiledText})
 	}
 	if next.Loopback && !old.Loopback {
-		lines = append(lines, Line{"loopback", loopbackText})
+		lines = append(lines, funcapi.ReviewLine{"loopback", loopbackText})
 	}
 	if next.Status && !old.Status {
-		lines = append(lines, Line{"status", statusText})
+		lines = append(lines, funcapi.ReviewLine{"status", statusText})
 	}
 	if next.Usage != "" && next.Usage != old.Usage {
-		lines = append(lines, Line{"usage", usageText + next.Usage})
+		lines = append(lines, funcapi.ReviewLine{"usage", usageText + next.Usage})
 	}
 	beyond("secrets", old.Secrets, next.Secrets, slices.Contains)
 	if next.NoHistory && !old.NoHistory {
-		lines = append(lines, Line{"history", noHistoryText})
+		lines = append(lines, funcapi.ReviewLine{"history", noHistoryText})
 	}
 	return lines
 }
 
 // Changes lists the values and the settings about resources that differ between two versions.
-func Changes(old, next *script.Spec) (lines []Line) {
+func Changes(old, next *script.Spec) (lines []funcapi.ReviewLine) {
 	add := func(what, from, to string) {
 		if from != to {
-			lines = append(lines, Line{what, from + " → " + to})
+			lines = append(lines, funcapi.ReviewLine{what, from + " → " + to})
 		}
 	}
 	for _, p := range next.Params {
@@ -165,8 +159,8 @@ func Changes(old, next *script.Spec) (lines []Line) {
 
 const noParam = "(no such parameter)"
 
-func valueText(params []script.Param, name string) string {
-	switch i := slices.IndexFunc(params, func(p script.Param) bool { return p.Name == name }); {
+func valueText(params []funcapi.Param, name string) string {
+	switch i := slices.IndexFunc(params, func(p funcapi.Param) bool { return p.Name == name }); {
 	case i < 0:
 		return noParam
 	case params[i].Value == "":

@@ -8,6 +8,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -98,7 +99,7 @@ func TestEveryFieldOfSpecIsClassified(t *testing.T) {
 	}
 }
 
-func joined(lines []Line) string {
+func joined(lines []funcapi.ReviewLine) string {
 	var texts []string
 	for _, l := range lines {
 		texts = append(texts, l.What+" "+l.Text)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/command/overlay"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -16,7 +17,7 @@ import (
 
 // Warnings says where the files in the file system keep a plan from doing what its user may expect.
 // They are no part of the plan, since calls change those files at any time.
-func (in *Installer) Warnings(ctx context.Context, q *Request, p *Plan) []string {
+func (in *Installer) Warnings(ctx context.Context, q *funcapi.InstallRequest, p *Plan) []string {
 	var warnings []string
 	look := func(who fs.Cred, find func(*view, *host.Resolver, *Plan) []string) {
 		o := client.Options{Meta: in.Meta, Stripes: in.Stripes, Clock: in.Clock}
@@ -39,7 +40,7 @@ func (in *Installer) Warnings(ctx context.Context, q *Request, p *Plan) []string
 // keptState says what becomes of the files that a version changes, where calls have made changes
 // too. Errors in reading the state are left to the first call.
 func keptState(v *view, r *host.Resolver, p *Plan) (warnings []string) {
-	i := slices.IndexFunc(p.Params, func(param script.Param) bool { return param.Name == "State" })
+	i := slices.IndexFunc(p.Params, func(param funcapi.Param) bool { return param.Name == "State" })
 	if i < 0 {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -36,9 +37,9 @@ type writer struct {
 
 // write makes the planned files the function's, with its script at main. It leaves alone those that
 // do not change.
-func (w *writer) write(p *Plan, main string, old *saved, q *Request) error {
+func (w *writer) write(p *Plan, main string, old *saved, q *funcapi.InstallRequest) error {
 	w.private = q.Private
-	if slices.ContainsFunc(p.Spec.Params, func(v script.Param) bool { return v.Kind == "url" && v.Set }) {
+	if slices.ContainsFunc(p.Spec.Params, func(v funcapi.Param) bool { return v.Kind == "url" && v.Set }) {
 		w.urlFile = script.ParamsFile(strings.TrimSuffix(main, ".go"))
 	}
 
@@ -66,7 +67,7 @@ func (w *writer) write(p *Plan, main string, old *saved, q *Request) error {
 	}
 	changed := slices.DeleteFunc(slices.Sorted(maps.Keys(next)), func(name string) bool {
 		text, ok := had[name]
-		mayBeDamaged := name == w.buildPath && ok && old.Refused && q.Action != Set
+		mayBeDamaged := name == w.buildPath && ok && old.Refused && q.Action != funcapi.Set
 		return ok && text == next[name] && !w.chown && !mayBeDamaged
 	})
 	if len(changed) == 0 && !p.Same { // the deployer takes only a new file for a new save
@@ -100,7 +101,7 @@ func (w *writer) write(p *Plan, main string, old *saved, q *Request) error {
 }
 
 // restore writes all files of a function whose script is missing, over those that are left of it.
-func (w *writer) restore(p *Plan, main string, next map[string]string, q *Request) error {
+func (w *writer) restore(p *Plan, main string, next map[string]string, q *funcapi.InstallRequest) error {
 	left, err := Place(p.Name, main, p.Before)
 	if err != nil {
 		return err
@@ -131,7 +132,7 @@ func (w *writer) restore(p *Plan, main string, next map[string]string, q *Reques
 
 // checkFree returns an error if the folder of a new script, or its name, is in use. The files in
 // own do not count.
-func (w *writer) checkFree(q *Request, main string, own map[string]string) error {
+func (w *writer) checkFree(q *funcapi.InstallRequest, main string, own map[string]string) error {
 	dir := path.Dir(main)
 	for _, name := range []string{dir, dir + ".go"} {
 		a, err := w.lookup(name)
@@ -148,7 +149,7 @@ func (w *writer) checkFree(q *Request, main string, own map[string]string) error
 			}
 		}
 		if !free {
-			return q.refuse("%s exists; move it away, or choose another name", absolute(name))
+			return refuse(q, "%s exists; move it away, or choose another name", absolute(name))
 		}
 	}
 	return nil
@@ -259,7 +260,7 @@ func limitGroup(list acl.List) {
 
 // putLock saves the lock. It stays the installing user's, so that a later command can tell whether
 // the function's owner has written it.
-func (w *writer) putLock(name string, l *Lock) error {
+func (w *writer) putLock(name string, l *funcapi.Lock) error {
 	dir, err := w.lookup(path.Dir(name))
 	if err != nil {
 		return err

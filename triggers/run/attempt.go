@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/run/gate"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -23,7 +23,7 @@ type attempt struct {
 	call    []fs.Invocation
 	pass    *gate.Pass // nil unless the call is queued
 	dryRun  bool       // it sends no HTTP request
-	entry   *calllog.Entry
+	entry   *funcapi.Entry
 
 	began time.Time
 	host  *host.Host // nil until prepare has succeeded
@@ -42,7 +42,7 @@ func (a *attempt) run(ctx context.Context) CallEnd {
 	e, f := a.entry, &a.facts
 	a.began = time.Now()
 	e.Effects, e.Wrote, e.Again, e.Rejected = nil, nil, false, nil // clear the previous run
-	calllog.SetPostponed(e, nil)
+	e.Postponed = nil
 
 	f.aborted = a.prepare(ctx)
 	if f.aborted != nil {
@@ -191,7 +191,7 @@ func (a *attempt) acknowledge() {
 	for i := range a.call {
 		inv := &a.call[i]
 		op := &fs.Ack{ID: inv.ID, Attempt: inv.Attempt, Version: spec.Version, NoUndo: spec.NoHistory}
-		op.Step, op.Again = inv.Event.Step, e.Again || calllog.Postponed(e).Has(inv.ID)
+		op.Step, op.Again = inv.Event.Step, e.Again || e.Postponed.Has(inv.ID)
 		op.HalfWritten = slices.Contains(a.pass.HalfWritten, inv.ID)
 		if i == 0 {
 			op.Report = ReportOf(e) // covers the whole call

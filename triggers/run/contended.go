@@ -5,7 +5,6 @@ import (
 	"path"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // maxContendedReads bounds the requests that look for the file of one conflict.
@@ -25,7 +24,7 @@ func (a *attempt) noteContended(ctx context.Context, end CallEnd) {
 			continue
 		}
 		if at, err := r.o.Meta.Path(ctx, p.Ino); err == nil {
-			calllog.SetContended(a.entry, h.Redactor().Redact(path.Join(at, p.Name)))
+			a.entry.Contended = h.Redactor().Redact(path.Join(at, p.Name))
 			return
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/run/egress"
 )
 
@@ -50,13 +50,6 @@ type SecretStore interface {
 	Save(b []byte) error
 }
 
-// SecretInfo describes a secret without its value.
-type SecretInfo struct {
-	Name  string    `json:"name"`
-	Owner uint32    `json:"owner"` // uid whose functions may read it, besides root's
-	Set   time.Time `json:"set"`
-}
-
 // OpenSecrets loads the secrets from store.
 func OpenSecrets(store SecretStore) (*Secrets, error) {
 	s, err := egress.OpenSecrets(store)
@@ -77,10 +70,10 @@ func (s *Secrets) Set(name, value string, owner uint32, now time.Time) error {
 func (s *Secrets) Remove(name string) error { return s.impl().Remove(name) }
 
 // List returns the secrets, sorted by name.
-func (s *Secrets) List() []SecretInfo {
-	list := []SecretInfo{}
+func (s *Secrets) List() []funcapi.SecretInfo {
+	list := []funcapi.SecretInfo{}
 	for _, info := range s.impl().List() {
-		list = append(list, SecretInfo(info))
+		list = append(list, funcapi.SecretInfo(info))
 	}
 	return list
 }
@@ -89,21 +82,21 @@ func (s *Secrets) List() []SecretInfo {
 const maxCalls = 100
 
 // noteHTTP records the requests of an attempt. They were sent even if a conflict repeats the call.
-func noteHTTP(e *calllog.Entry, calls []egress.Record, v egress.Redactor) {
+func noteHTTP(e *funcapi.Entry, calls []egress.Record, v egress.Redactor) {
 	for _, c := range calls {
 		if len(e.HTTP) == maxCalls {
 			return
 		}
 		c.URL, c.Error = ClipTo(v.Redact(c.URL), maxURL), ClipTo(v.Redact(c.Error), 2*maxURL)
-		e.HTTP = append(e.HTTP, calllog.HTTPCall(c))
+		e.HTTP = append(e.HTTP, funcapi.HTTPCall(c))
 	}
 }
 
 // noteTCP is noteHTTP for connections.
-func noteTCP(e *calllog.Entry, connections []egress.Connection, v egress.Redactor) {
+func noteTCP(e *funcapi.Entry, connections []egress.Connection, v egress.Redactor) {
 	for _, c := range connections[:min(len(connections), maxCalls-len(e.TCP))] {
 		c.Address, c.Error = v.Redact(c.Address), ClipTo(v.Redact(c.Error), 2*maxURL)
-		e.TCP = append(e.TCP, calllog.TCPCall(c))
+		e.TCP = append(e.TCP, funcapi.TCPCall(c))
 	}
 }
 

@@ -4,12 +4,13 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
-func EntryOf(call []fs.Invocation, t *fs.Trigger, started int64) calllog.Entry {
-	e := calllog.OwnedBy(&fs.Cred{UID: t.Owner.UID, GID: t.Owner.GID}, calllog.Entry{
+func EntryOf(call []fs.Invocation, t *fs.Trigger, started int64) funcapi.Entry {
+	e := calllog.OwnedBy(&fs.Cred{UID: t.Owner.UID, GID: t.Owner.GID}, funcapi.Entry{
 		Trigger: call[0].Trigger, Version: t.Version, Time: time.Unix(0, started), Latency: latency(call, started),
 	})
 	DescribeCall(&e, call)
@@ -17,7 +18,7 @@ func EntryOf(call []fs.Invocation, t *fs.Trigger, started int64) calllog.Entry {
 }
 
 // DescribeCall records the events of a call.
-func DescribeCall(e *calllog.Entry, call []fs.Invocation) {
+func DescribeCall(e *funcapi.Entry, call []fs.Invocation) {
 	inv := &call[0]
 	e.Invocation = uint64(inv.ID)
 	e.Attempt = inv.Attempt + 1
@@ -44,7 +45,7 @@ func latency(call []fs.Invocation, now int64) time.Duration {
 }
 
 // ReportOf returns what the metadata stores about an attempt.
-func ReportOf(e *calllog.Entry) fs.Report {
+func ReportOf(e *funcapi.Entry) fs.Report {
 	return fs.Report{
 		Started: e.Time.UnixNano(), Wall: int64(e.Wall), CPU: int64(e.CPU), Memory: e.Memory, Read: e.Read,
 		Written: e.Written, Ops: e.Ops,
@@ -52,6 +53,6 @@ func ReportOf(e *calllog.Entry) fs.Report {
 }
 
 // NoteOutcome records an attempt's usage and output.
-func NoteOutcome(e *calllog.Entry, o *worker.Outcome) {
+func NoteOutcome(e *funcapi.Entry, o *worker.Outcome) {
 	e.Wall, e.CPU, e.Memory, e.Read, e.Written, e.Ops, e.Output = o.Wall, o.CPU, o.Memory, o.Read, o.Written, o.Ops, o.Output
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -26,7 +26,7 @@ type postponements struct {
 	redact  func(string) string
 
 	mu     sync.Mutex // leaf
-	asked  map[fs.InvocationID]calllog.Postponement
+	asked  map[fs.InvocationID]funcapi.Postponement
 	misuse error // the first
 }
 
@@ -36,7 +36,7 @@ func (p *postponements) Resumed() bool { return p.call[0].Event.Step > 0 }
 // Postpone implements wake.Postponer. Events that the function cannot tell apart are postponed
 // together.
 func (p *postponements) Postpone(e wake.Event, delay time.Duration, reason string) error {
-	asked := calllog.Postponement{
+	asked := funcapi.Postponement{
 		Delay:  min(max(delay, 0), maxPostponement),
 		Reason: clip(oneLine(p.redact(reason)), maxPostponeReason),
 	}
@@ -48,13 +48,13 @@ func (p *postponements) Postpone(e wake.Event, delay time.Duration, reason strin
 	return err
 }
 
-func (p *postponements) postponeLocked(e *wake.Event, asked calllog.Postponement) error {
+func (p *postponements) postponeLocked(e *wake.Event, asked funcapi.Postponement) error {
 	if !p.isBatch {
 		return fmt.Errorf("postpone: %w: it needs //wake:batch and HandleBatch; in Handle, use c.Again or wake.RetryAfter",
 			iofs.ErrInvalid)
 	}
 	if p.asked == nil {
-		p.asked = map[fs.InvocationID]calllog.Postponement{}
+		p.asked = map[fs.InvocationID]funcapi.Postponement{}
 	}
 
 	found := false
@@ -73,7 +73,7 @@ func (p *postponements) postponeLocked(e *wake.Event, asked calllog.Postponement
 }
 
 // result returns the postponements of a run that has ended, and the first error of Postpone.
-func (p *postponements) result() (_ calllog.Postponements, misuse error) {
+func (p *postponements) result() (_ funcapi.Postponements, misuse error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.asked, p.misuse
@@ -84,9 +84,9 @@ func (p *postponements) result() (_ calllog.Postponements, misuse error) {
 func (a *attempt) notePostponed() {
 	e := a.entry
 	postponed, _ := a.live.postponements.result() // collect has noted a misuse
-	calllog.SetPostponed(e, postponed)
+	e.Postponed = postponed
 
-	e.Rejected = slices.DeleteFunc(e.Rejected, func(r calllog.Rejection) bool {
+	e.Rejected = slices.DeleteFunc(e.Rejected, func(r funcapi.Rejection) bool {
 		return postponed.Has(fs.InvocationID(r.Invocation))
 	})
 	if a.dryRun && len(postponed) > 0 {

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -15,10 +15,10 @@ import (
 const previewText, previewImages = 2 << 10, 1 << 20
 
 // previewFiles reads what a call has written, in its transaction and with its rights.
-func previewFiles(h *host.Host, paths []string) (files []calllog.PreviewFile) {
+func previewFiles(h *host.Host, paths []string) (files []funcapi.PreviewFile) {
 	room := int64(previewImages)
 	for _, p := range paths {
-		f := calllog.PreviewFile{Path: p}
+		f := funcapi.PreviewFile{Path: p}
 		if err := readPreview(&f, h, room); err != nil {
 			f.Error = h.Redactor().Redact(err.Error())
 		}
@@ -29,7 +29,7 @@ func previewFiles(h *host.Host, paths []string) (files []calllog.PreviewFile) {
 }
 
 // readPreview fills in the file's content. An image may have up to room bytes.
-func readPreview(f *calllog.PreviewFile, h *host.Host, room int64) (err error) {
+func readPreview(f *funcapi.PreviewFile, h *host.Host, room int64) (err error) {
 	file, a, err := h.Open(f.Path, wake.OpenRead, 0)
 	if err != nil {
 		return err

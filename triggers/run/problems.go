@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -19,20 +20,20 @@ import (
 // function says, which is stored after the run in at most one Tx. That Tx is not the call's, since
 // a call that needs a person usually fails or is postponed. It is safe for concurrent use.
 type ownProblems struct {
-	load   func() ([]registry.Problem, error) // nil in a dry run, which begins without problems
+	load   func() ([]funcapi.Problem, error) // nil in a dry run, which begins without problems
 	redact func(string) string
 	now    time.Time
 
 	mu             sync.Mutex // held during load
 	loaded         bool
 	loadErr        error
-	before, latest []registry.Problem
+	before, latest []funcapi.Problem
 }
 
 func (r *Runner) ownProblems(ctx context.Context, t *fs.Trigger, redact func(string) string, dryRun bool) *ownProblems {
 	p := &ownProblems{redact: redact, now: time.Unix(0, r.o.Clock())}
 	if !dryRun {
-		p.load = func() ([]registry.Problem, error) { return registry.Problems(ctx, r.o.Meta, t) }
+		p.load = func() ([]funcapi.Problem, error) { return registry.Problems(ctx, r.o.Meta, t) }
 	}
 	return p
 }
@@ -60,7 +61,7 @@ func (p *ownProblems) SetProblem(name, text string) error {
 	if name == worker.DiscardProblem && text != "" && textOf(p.latest, name) != "" {
 		return nil // it goes on naming the first file
 	}
-	p.latest = withProblem(p.latest, registry.Problem{Name: name, Text: text, Since: p.now})
+	p.latest = withProblem(p.latest, funcapi.Problem{Name: name, Text: text, Since: p.now})
 	if textOf(p.latest, name) != text {
 		return fmt.Errorf("set problem %q: %w: a function has at most %d problems; name several things in one text",
 			name, iofs.ErrInvalid, wake.MaxOwnProblems)
@@ -74,8 +75,8 @@ func isProblemName(name string) bool {
 }
 
 // withProblem sets a problem in a list, or removes it if it has no text. A full list takes no more.
-func withProblem(list []registry.Problem, p registry.Problem) []registry.Problem {
-	i := slices.IndexFunc(list, func(other registry.Problem) bool { return other.Name == p.Name })
+func withProblem(list []funcapi.Problem, p funcapi.Problem) []funcapi.Problem {
+	i := slices.IndexFunc(list, func(other funcapi.Problem) bool { return other.Name == p.Name })
 	switch {
 	case i >= 0 && p.Text == "":
 		return slices.Delete(list, i, i+1)
@@ -87,7 +88,7 @@ func withProblem(list []registry.Problem, p registry.Problem) []registry.Problem
 	return list
 }
 
-func textOf(list []registry.Problem, name string) string {
+func textOf(list []funcapi.Problem, name string) string {
 	for _, p := range list {
 		if p.Name == name {
 			return p.Text
@@ -98,12 +99,12 @@ func textOf(list []registry.Problem, name string) string {
 
 // changes returns the problems that the run has ended, without a text, and then those that it has
 // set or changed.
-func (p *ownProblems) changes() (list []registry.Problem, err error) {
+func (p *ownProblems) changes() (list []funcapi.Problem, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, old := range p.before {
 		if textOf(p.latest, old.Name) == "" {
-			list = append(list, registry.Problem{Name: old.Name})
+			list = append(list, funcapi.Problem{Name: old.Name})
 		}
 	}
 	for _, latest := range p.latest {
@@ -119,7 +120,7 @@ func (p *ownProblems) changes() (list []registry.Problem, err error) {
 func (r *Runner) storeProblems(ctx context.Context, t *fs.Trigger, p *ownProblems) (lines string, err error) {
 	changes, err := p.changes()
 	if err == nil && len(changes) > 0 && p.load != nil {
-		err = registry.ChangeProblems(ctx, r.o.Meta, t, r.o.Clock(), func(list []registry.Problem) []registry.Problem {
+		err = registry.ChangeProblems(ctx, r.o.Meta, t, r.o.Clock(), func(list []funcapi.Problem) []funcapi.Problem {
 			for _, change := range changes {
 				list = withProblem(list, change)
 			}
@@ -143,7 +144,7 @@ func (r *Runner) storeProblems(ctx context.Context, t *fs.Trigger, p *ownProblem
 // DismissDiscards ends the warning that a function's command discards its input, if it has one,
 // until the function is deployed again.
 func DismissDiscards(ctx context.Context, m fs.Meta, t *fs.Trigger, now int64) error {
-	return registry.ChangeProblems(ctx, m, t, now, func(list []registry.Problem) []registry.Problem {
+	return registry.ChangeProblems(ctx, m, t, now, func(list []funcapi.Problem) []funcapi.Problem {
 		for i := range list {
 			list[i].Dismissed = list[i].Name == worker.DiscardProblem
 		}

@@ -4,11 +4,11 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // NoteReads adds the bytes that an attempt read from disks.
-func NoteReads(e *calllog.Entry, r *Reads) {
+func NoteReads(e *funcapi.Entry, r *Reads) {
 	e.ReadNear, e.ReadFar = e.ReadNear+r.near.Load(), e.ReadFar+r.far.Load()
 }
 

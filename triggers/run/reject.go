@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -69,7 +69,7 @@ func (r *rejections) state() (rejected bool, misuse error) {
 }
 
 // list returns the rejections of a run that has succeeded, in the order of its events.
-func (r *rejections) list(spec *script.Spec) (list []calllog.Rejection) {
+func (r *rejections) list(spec *script.Spec) (list []funcapi.Rejection) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range r.call {
@@ -79,14 +79,14 @@ func (r *rejections) list(spec *script.Spec) (list []calllog.Rejection) {
 			reason = fs.NotProcessed
 		}
 		if reason != "" {
-			list = append(list, calllog.Rejection{Invocation: uint64(inv.ID), Path: inv.Event.Path, Reason: reason})
+			list = append(list, funcapi.Rejection{Invocation: uint64(inv.ID), Path: inv.Event.Path, Reason: reason})
 		}
 	}
 	return list
 }
 
 // reasonsOf returns the reasons of an entry's rejections.
-func reasonsOf(e *calllog.Entry) map[fs.InvocationID]string {
+func reasonsOf(e *funcapi.Entry) map[fs.InvocationID]string {
 	if len(e.Rejected) == 0 {
 		return nil
 	}

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
+	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/triggers/run/egress"
 	"github.com/wakefs/wakefs/triggers/run/gate"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -102,7 +102,7 @@ type Response struct {
 	Result outcome       `json:"result,omitempty"`
 	Kind   fs.Kind       `json:"kind,omitempty"`
 	Error  string        `json:"error,omitempty"`
-	Entry  calllog.Entry `json:"entry"` // the attempt's usage, output and effects
+	Entry  funcapi.Entry `json:"entry"` // the attempt's usage, output and effects
 
 	// With wasFailure, the fields of the FunctionError:
 	Permanent  bool           `json:"permanent,omitempty"`
@@ -115,9 +115,9 @@ type Response struct {
 
 	Running []progress `json:"running,omitempty"`
 
-	Previewed []calllog.PreviewFile `json:"previewed,omitempty"` // see Entry.Previewed
+	Previewed []funcapi.PreviewFile `json:"previewed,omitempty"` // see Entry.Previewed
 	Contended string                `json:"contended,omitempty"` // see calllog.Contended
-	Postponed calllog.Postponements `json:"postponed,omitempty"` // see calllog.Postponed
+	Postponed funcapi.Postponements `json:"postponed,omitempty"` // see calllog.Postponed
 }
 
 // setEnd records how the run has ended.
@@ -206,7 +206,7 @@ func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 func (r *Runner) serve(ctx context.Context, q *Task, a *Response) CallEnd {
 	t := &q.Trigger
 	prog, err := r.programOf(ctx, q)
-	if errors.As(err, new(script.Errors)) { // this node runs another release
+	if errors.As(err, new(funcapi.ScriptErrors)) { // this node runs another release
 		return unfit(err)
 	}
 	if err != nil {
@@ -229,14 +229,14 @@ func (r *Runner) serve(ctx context.Context, q *Task, a *Response) CallEnd {
 	a.Entry.Time = time.Unix(0, q.Started)
 	if q.Preview {
 		end := r.Preview(ctx, t, prog, q.Call, &a.Entry, len(q.Draft) > 0)
-		a.Previewed = a.Entry.Previewed()
+		a.Previewed = a.Entry.Previewed
 		return end
 	}
 
 	var n Reads
 	end := r.Attempt(n.Counting(ctx), t, prog, q.Call, &a.Entry, &q.Pass)
-	a.Contended = calllog.Contended(&a.Entry)
-	a.Postponed = calllog.Postponed(&a.Entry)
+	a.Contended = a.Entry.Contended
+	a.Postponed = a.Entry.Postponed
 	NoteReads(&a.Entry, &n)
 	return end
 }
@@ -250,7 +250,7 @@ func (r *Runner) programOf(ctx context.Context, q *Task) (*script.Program, error
 }
 
 // MergeAttempt adds the results of an attempt on another node.
-func MergeAttempt(e *calllog.Entry, x *calllog.Entry) {
+func MergeAttempt(e *funcapi.Entry, x *funcapi.Entry) {
 	e.Wall, e.CPU, e.Memory, e.Read, e.Written, e.Ops, e.Output = x.Wall, x.CPU, x.Memory, x.Read, x.Written, x.Ops, x.Output
 	e.Effects, e.Wrote, e.Again, e.Rejected = x.Effects, x.Wrote, x.Again, x.Rejected
 	e.ReadNear, e.ReadFar = e.ReadNear+x.ReadNear, e.ReadFar+x.ReadFar

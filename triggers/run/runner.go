@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
-	"github.com/wakefs/wakefs/triggers/run/chain"
+	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/funcapi/chain"
 	"github.com/wakefs/wakefs/triggers/run/gate"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -53,7 +53,7 @@ func NewLocal(o *Options, waiting func(call fs.InvocationID, on bool)) *Runner {
 
 // Attempt calls the function once and commits its changes, together with the acknowledgement of the
 // events if it has a pass. It records usage and output in e.
-func (r *Runner) Attempt(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *calllog.Entry,
+func (r *Runner) Attempt(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *funcapi.Entry,
 	pass *gate.Pass,
 ) CallEnd {
 	a := &attempt{runner: r, trigger: t, prog: prog, call: call, entry: e, pass: pass, dryRun: r.trial}
@@ -73,14 +73,14 @@ func (r *Runner) Attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 // Preview is like Attempt, but sends no HTTP request and discards the changes. For a draft, it
 // first reads the files that were written.
 func (r *Runner) Preview(
-	ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *calllog.Entry, draft bool,
+	ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *funcapi.Entry, draft bool,
 ) CallEnd {
 	a := &attempt{runner: r, trigger: t, prog: prog, call: call, entry: e, dryRun: true}
 	defer a.cleanUp(ctx)
 
 	end := a.run(ctx)
 	if end.Kind == EndDone && draft {
-		calllog.SetPreviewed(e, previewFiles(a.host, e.Wrote))
+		e.Previewed = previewFiles(a.host, e.Wrote)
 	}
 	return end
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -14,7 +14,7 @@ import (
 // node, but uses the same sandbox and the same kind of transaction.
 func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, clock func() int64,
 	prog *script.Program, events ...fs.Event,
-) (calllog.Entry, error) {
+) (funcapi.Entry, error) {
 	r := &Runner{o: &Options{Meta: meta, Stripes: stripes, Pool: pool, Clock: clock}, trial: true}
 	SetDefaults(r.o)
 	t := registry.Registration(prog)
@@ -27,9 +27,9 @@ func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, 
 	end := r.Attempt(ctx, &t, prog, call, &e, nil)
 	err := end.Err
 	ExplainBudget(err, prog.Spec, nil)
-	e.Result = calllog.ResultDone
+	e.Result = funcapi.ResultDone
 	if err != nil {
-		e.Result = calllog.ResultFailed
+		e.Result = funcapi.ResultFailed
 		e.Error = err.Error()
 	}
 	if prog.Spec.Failures && end.Kind == EndFailed && end.Failure != nil && !end.Failure.Unfit {
@@ -43,7 +43,7 @@ func (r *Runner) tryFailure(ctx context.Context, t *fs.Trigger, prog *script.Pro
 	inv.Attempt, inv.StoredStage = 1, fs.StageGivenUp
 	inv.Error = fs.StageGivenUp.ErrorPrefix() + reason
 
-	var e calllog.Entry
+	var e funcapi.Entry
 	if err := r.Attempt(ctx, t, prog, []fs.Invocation{inv}, &e, nil).Err; err != nil {
 		e.Output += "wakefs: that call has failed too: " + err.Error() + "\n"
 	}

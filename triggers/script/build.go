@@ -9,6 +9,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // A script with //wake:compiled is not interpreted. `wakefs function build` compiles it with its
@@ -156,7 +158,7 @@ func loadCompiled(name string, files map[string]string) (*Program, error) {
 		problem = "it was built from other source"
 	}
 	if problem != "" {
-		return nil, Errors{{File: BuildFile(name), Msg: problem + "; run `wakefs function build` on the function, " +
+		return nil, funcapi.ScriptErrors{{File: BuildFile(name), Msg: problem + "; run `wakefs function build` on the function, " +
 			"or remove " + compiledDirective + " to have it interpreted"}}
 	}
 

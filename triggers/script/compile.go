@@ -6,6 +6,7 @@ import (
 	"go/types"
 	"io"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/internal/optimization"
 	"github.com/wakefs/wakefs/triggers/script/lower"
 	"github.com/wakefs/wakefs/triggers/script/object"
@@ -85,7 +86,7 @@ func compile(
 	defer func() {
 		// A compiler bug must not crash the node.
 		if r := recover(); r != nil {
-			file, err = nil, Errors{{File: name, Msg: fmt.Sprint("internal compiler error (a bug in wakefs): ", r)}}
+			file, err = nil, funcapi.ScriptErrors{{File: name, Msg: fmt.Sprint("internal compiler error (a bug in wakefs): ", r)}}
 		}
 	}()
 	spec, entry := head(s), "main"

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // startPath is the package that runs a compiled function.
@@ -18,7 +20,7 @@ const startPath = "github.com/wakefs/wakefs/triggers/worker/start"
 // MainPackage returns the files of a compiled function as a main package for the Go compiler. Its
 // parameters get their values when it starts, so a new value needs no build. Line numbers stay as
 // they are. The warnings name its uses of the machine, which compile, but will fail.
-func MainPackage(name string, files map[string]string) (out map[string]string, warnings Errors, err error) {
+func MainPackage(name string, files map[string]string) (out map[string]string, warnings funcapi.ScriptErrors, err error) {
 	files = maps.Clone(WithoutBuild(name, files))
 	delete(files, ParamsFile(name))
 	withValues, err := WithPlaceholders(name, files)
@@ -57,7 +59,7 @@ func MainPackage(name string, files map[string]string) (out map[string]string, w
 		}
 	}
 	if handler == nil {
-		return nil, nil, Errors{{File: name + ".go", Msg: "the script declares no function " + spec.Handler()}}
+		return nil, nil, funcapi.ScriptErrors{{File: name + ".go", Msg: "the script declares no function " + spec.Handler()}}
 	}
 
 	s.applyEdits(files, edits)

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/internal/optimization"
 	"github.com/wakefs/wakefs/triggers/script/internal/reach"
 )
@@ -200,7 +201,7 @@ func (im *importer) load(from, path string) error {
 func (im *importer) parse(c *checked, name string) {
 	selected, err := selects(name, im.text[name])
 	if err != nil {
-		im.errs = append(im.errs, Error{File: name, Msg: strings.TrimPrefix(err.Error(), path.Base(name)+": ")})
+		im.errs = append(im.errs, funcapi.ScriptError{File: name, Msg: strings.TrimPrefix(err.Error(), path.Base(name)+": ")})
 	}
 	if !selected {
 		return

@@ -13,6 +13,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // Kinds lists the values of Param.Kind.
@@ -22,7 +24,7 @@ var Kinds = []string{"folder", "url", "host", "duration", "size", "schedule", "s
 const maxValue = 4096
 
 // setKind parses the arguments of //wake:param.
-func (p *Param) setKind(args []string) error {
+func setKind(p *funcapi.Param, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
@@ -40,8 +42,8 @@ func (p *Param) setKind(args []string) error {
 	return nil
 }
 
-// Check returns a value in its canonical form, or why the parameter cannot have it.
-func (p *Param) Check(value string) (string, error) {
+// CheckValue returns a value in its canonical form, or why the parameter cannot have it.
+func CheckValue(p *funcapi.Param, value string) (string, error) {
 	switch {
 	case len(value) > maxValue:
 		return "", fmt.Errorf("the value is longer than %d bytes; put the text into a file", maxValue)
@@ -78,10 +80,10 @@ func (p *Param) Check(value string) (string, error) {
 	if value == "" && p.Default == "" && !p.Required {
 		return "", nil // an optional parameter that is not used
 	}
-	return value, p.checkKind(value)
+	return value, checkKind(p, value)
 }
 
-func (p *Param) checkKind(value string) (err error) {
+func checkKind(p *funcapi.Param, value string) (err error) {
 	switch p.Kind {
 	case "url":
 		_, err = ParseURL(value)
@@ -142,8 +144,8 @@ func checkHost(value string) error {
 	return nil
 }
 
-// placeholder returns a valid value that stands in for a missing one.
-func (p *Param) placeholder() string {
+// placeholderOf returns a valid value that stands in for a missing one.
+func placeholderOf(p *funcapi.Param) string {
 	switch {
 	case p.Type == "bool":
 		return "false"

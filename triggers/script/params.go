@@ -9,25 +9,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-)
 
-// A Param is a package variable that each installation of a function may set without editing the
-// source. Its values are text, as they appear in the file of ParamsFile.
-type Param struct {
-	Name     string   `json:"name"`
-	Type     string   `json:"type"`             // string, int, float64 or bool
-	Kind     string   `json:"kind,omitempty"`   // what a string holds: one of Kinds, or empty
-	OneOf    []string `json:"one_of,omitempty"` // the choices, if Kind is oneof
-	About    string   `json:"about,omitempty"`  // the variable's comment, on one line
-	Default  string   `json:"default"`
-	Required bool     `json:"required,omitempty"` // it has no default
-	Value    string   `json:"value"`              // the explicit value, or else the default
-	Set      bool     `json:"set,omitempty"`      // it has an explicit value
-}
+	"github.com/wakefs/wakefs/fs/funcapi"
+)
 
 // param is a Param with its place in the source.
 type param struct {
-	Param
+	funcapi.Param
 	decl      *ast.ValueSpec
 	directive token.Pos
 	named     bool // its default has nameReference
@@ -41,7 +29,7 @@ const paramDirective = prefix + "param"
 
 // Params returns the parameters of a script with their values. Unlike Parse, it accepts required
 // parameters without a value. If only values are wrong, it returns the parameters with the error.
-func Params(name string, files map[string]string) ([]Param, error) {
+func Params(name string, files map[string]string) ([]funcapi.Param, error) {
 	s, err := parseFiles(token.NewFileSet(), name, files)
 	if err != nil {
 		return nil, err
@@ -54,8 +42,8 @@ func Params(name string, files map[string]string) ([]Param, error) {
 	return s.exportParams(), s.err()
 }
 
-func (s *source) exportParams() []Param {
-	var all []Param
+func (s *source) exportParams() []funcapi.Param {
+	var all []funcapi.Param
 	for _, p := range s.params {
 		all = append(all, p.Param)
 	}
@@ -148,7 +136,7 @@ func (s *source) declareParam(v *ast.ValueSpec, doc *ast.CommentGroup) {
 			`as in var In = "/inbox" or var Days int`)
 		return
 	}
-	if err := p.setKind(strings.Fields(doc.List[i].Text)[1:]); err != nil {
+	if err := setKind(&p.Param, strings.Fields(doc.List[i].Text)[1:]); err != nil {
 		s.errorf(p.directive, "%v", err)
 		return
 	}
@@ -162,7 +150,7 @@ func (s *source) declareParam(v *ast.ValueSpec, doc *ast.CommentGroup) {
 	}
 
 	var err error
-	if p.Value, err = p.Check(p.Default); err != nil {
+	if p.Value, err = CheckValue(&p.Param, p.Default); err != nil {
 		s.errorf(v.Pos(), "the default of %s: %v", p.Name, err)
 	}
 	p.Default = p.Value

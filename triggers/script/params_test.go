@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -57,7 +58,7 @@ var (
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []script.Param{
+	want := []funcapi.Param{
 		{Name: "In", Type: "string", Kind: "folder", About: "Where tables arrive.", Default: "/in", Value: "/in"},
 		{Name: "Days", Type: "int", Required: true, Value: "7", Set: true},
 		{Name: "Scale", Type: "float64", About: "A factor.", Default: "-2.0", Value: "-2.0"},

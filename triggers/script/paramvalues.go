@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // ParamsFile returns the name of the file that holds a function's values: YAML with a line
@@ -57,7 +59,7 @@ func SetValues(name string, files, values map[string]string) (map[string]string,
 		if !given {
 			continue
 		}
-		if text, err = p.Check(text); err != nil {
+		if text, err = CheckValue(&p.Param, text); err != nil {
 			return nil, fmt.Errorf("%s: %w", p.Name, err)
 		}
 		v.set(&p.Param, text)
@@ -94,7 +96,7 @@ func WithPlaceholders(name string, files map[string]string) (map[string]string, 
 	values := make(map[string]string)
 	for _, p := range params {
 		if p.Required && !p.Set {
-			values[p.Name] = p.placeholder()
+			values[p.Name] = placeholderOf(&p)
 		}
 	}
 	return SetValues(name, files, values)
@@ -104,7 +106,7 @@ func WithPlaceholders(name string, files map[string]string) (map[string]string, 
 func (s *source) readValues() {
 	v, errs := parseValues(s.name, s.text)
 	if errs != nil {
-		s.errs = append(s.errs, errs.(Errors)...)
+		s.errs = append(s.errs, errs.(funcapi.ScriptErrors)...)
 		return
 	}
 	for key, value := range v.all {
@@ -113,7 +115,7 @@ func (s *source) readValues() {
 			s.errs = append(s.errs, v.errorAt(key, s.unknownParam(key.Value))...)
 			continue
 		}
-		text, err := p.Check(value.Value)
+		text, err := CheckValue(&p.Param, value.Value)
 		if err != nil {
 			s.errs = append(s.errs, v.errorAt(value, p.Name+": "+err.Error())...)
 			continue
@@ -142,10 +144,10 @@ func parseValues(name string, files map[string]string) (*valuesFile, error) {
 	}
 	d := yaml.NewDecoder(strings.NewReader(text))
 	if err := d.Decode(v.document); err != nil {
-		return nil, Errors{{File: v.name, Msg: err.Error() + "; " + form}}
+		return nil, funcapi.ScriptErrors{{File: v.name, Msg: err.Error() + "; " + form}}
 	}
 	if err := d.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		return nil, Errors{{File: v.name, Msg: "it has more than one YAML document; " + form}}
+		return nil, funcapi.ScriptErrors{{File: v.name, Msg: "it has more than one YAML document; " + form}}
 	}
 	v.pairs = v.document.Content[0]
 	if v.pairs.Kind != yaml.MappingNode {
@@ -175,8 +177,8 @@ func hasValues(text string) bool {
 	return false
 }
 
-func (v *valuesFile) errorAt(n *yaml.Node, msg string) Errors {
-	return Errors{{File: v.name, Line: n.Line, Col: n.Column, Msg: msg}}
+func (v *valuesFile) errorAt(n *yaml.Node, msg string) funcapi.ScriptErrors {
+	return funcapi.ScriptErrors{{File: v.name, Line: n.Line, Col: n.Column, Msg: msg}}
 }
 
 // all yields each name with its value.
@@ -188,7 +190,7 @@ func (v *valuesFile) all(yield func(key, value *yaml.Node) bool) {
 	}
 }
 
-func (v *valuesFile) set(p *Param, text string) {
+func (v *valuesFile) set(p *funcapi.Param, text string) {
 	node := yaml.Node{Kind: yaml.ScalarNode, Value: text}
 	if p.Type == "string" {
 		node.Tag = "!!str"

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // TestRefusalsNameTheReplacement checks that each use is refused at its line, all at once.
@@ -24,9 +26,9 @@ func TestRefusalsNameTheReplacement(t *testing.T) {
 			src += "var _ = " + use[0] + "\n"
 		}
 		_, err := CompileMain("s", one(src))
-		errs, _ := err.(Errors)
+		errs, _ := err.(funcapi.ScriptErrors)
 		for i, use := range uses {
-			if !slices.ContainsFunc(errs, func(e Error) bool { return e.Line == i+4 && strings.Contains(e.Msg, use[1]) }) {
+			if !slices.ContainsFunc(errs, func(e funcapi.ScriptError) bool { return e.Line == i+4 && strings.Contains(e.Msg, use[1]) }) {
 				t.Errorf("%s is not refused with %q:\n%v", use[0], use[1], err)
 			}
 		}

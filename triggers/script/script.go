@@ -41,36 +41,12 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // MaxSource limits the total size of a script's files, in bytes.
 const MaxSource = 1 << 20
-
-// An Error is one reason why a script was rejected.
-type Error struct {
-	File string
-	Line int // from 1; 0 if the error concerns the whole script
-	Col  int // from 1, in bytes
-	Msg  string
-}
-
-func (e Error) Error() string {
-	if e.Line == 0 {
-		return e.File + ": " + e.Msg
-	}
-	return fmt.Sprintf("%s:%d:%d: %s", e.File, e.Line, e.Col, e.Msg)
-}
-
-// Errors lists the reasons why a script was rejected, in source order. It is never returned empty.
-type Errors []Error
-
-func (e Errors) Error() string {
-	lines := make([]string, len(e))
-	for i, err := range e {
-		lines[i] = err.Error()
-	}
-	return strings.Join(lines, "\n")
-}
 
 // maxErrors limits the errors reported for one script.
 const maxErrors = 20
@@ -82,7 +58,7 @@ type source struct {
 	files []*ast.File // the Go files of the script's own package, by name
 	names []string    // of all files, sorted
 	text  map[string]string
-	errs  Errors
+	errs  funcapi.ScriptErrors
 
 	params []*param
 
@@ -91,7 +67,7 @@ type source struct {
 
 func (s *source) errorf(pos token.Pos, format string, args ...any) {
 	p := s.fset.Position(pos)
-	s.errs = append(s.errs, Error{p.Filename, p.Line, p.Column, fmt.Sprintf(format, args...)})
+	s.errs = append(s.errs, funcapi.ScriptError{p.Filename, p.Line, p.Column, fmt.Sprintf(format, args...)})
 }
 
 // err returns the errors so far, sorted and limited to maxErrors, or nil.
@@ -99,7 +75,7 @@ func (s *source) err() error {
 	if len(s.errs) == 0 {
 		return nil
 	}
-	slices.SortStableFunc(s.errs, func(a, b Error) int {
+	slices.SortStableFunc(s.errs, func(a, b funcapi.ScriptError) int {
 		if c := strings.Compare(a.File, b.File); c != 0 {
 			return c
 		}
@@ -117,7 +93,7 @@ func (s *source) err() error {
 func parseFiles(fset *token.FileSet, name string, files map[string]string) (*source, error) {
 	s := &source{name: name, fset: fset, text: map[string]string{}}
 	whole := func(format string, args ...any) (*source, error) {
-		return nil, Errors{{File: name, Msg: fmt.Sprintf(format, args...)}}
+		return nil, funcapi.ScriptErrors{{File: name, Msg: fmt.Sprintf(format, args...)}}
 	}
 	total := 0
 	for _, file := range slices.Sorted(maps.Keys(files)) {
@@ -159,11 +135,11 @@ func parseFiles(fset *token.FileSet, name string, files map[string]string) (*sou
 func (s *source) addSyntax(file string, err error) {
 	list, ok := err.(scanner.ErrorList)
 	if !ok {
-		s.errs = append(s.errs, Error{File: file, Msg: err.Error()})
+		s.errs = append(s.errs, funcapi.ScriptError{File: file, Msg: err.Error()})
 		return
 	}
 	for _, e := range list {
-		s.errs = append(s.errs, Error{e.Pos.Filename, e.Pos.Line, e.Pos.Column, e.Msg})
+		s.errs = append(s.errs, funcapi.ScriptError{e.Pos.Filename, e.Pos.Line, e.Pos.Column, e.Msg})
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -139,7 +140,7 @@ func TestDefaultsAndVersion(t *testing.T) {
 func wantError(t *testing.T, src, want string) {
 	t.Helper()
 	_, err := Compile("s", one(src))
-	var errs Errors
+	var errs funcapi.ScriptErrors
 	if !errors.As(err, &errs) || len(errs) == 0 {
 		t.Fatalf("not rejected: %v", err)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -69,8 +70,8 @@ type Spec struct {
 	Read  []string `json:"read,omitempty"`  // folders that it may read; see Confined
 	Write []string `json:"write,omitempty"` // folders that it may read and write
 
-	Params []Param  `json:"params,omitempty"`
-	Files  []string `json:"files,omitempty"` // globs of its other files, relative to the script
+	Params []funcapi.Param `json:"params,omitempty"`
+	Files  []string        `json:"files,omitempty"` // globs of its other files, relative to the script
 	// its own changes do not wake it
 	IgnoreOwn bool `json:"ignore_own,omitempty"`
 	// a content that it has handled does not wake it under another name

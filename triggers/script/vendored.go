@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/script/internal/reach"
 )
 
@@ -53,7 +54,7 @@ func (im *importer) prune(all []*checked) {
 		return
 	}
 	if err := im.loadCallbacks(); err != nil {
-		im.errs = append(im.errs, Error{File: im.name, Msg: err.Error()})
+		im.errs = append(im.errs, funcapi.ScriptError{File: im.name, Msg: err.Error()})
 		return
 	}
 	var packages []*reach.Package

@@ -6,42 +6,16 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 )
-
-// A Holder is one run of a client of a durable watch.
-type Holder struct {
-	ID    string    `json:"id"` // random, and never used again
-	Host  string    `json:"host"`
-	PID   int       `json:"pid"`
-	Since time.Time `json:"since_at,omitzero"` // set by the leader
-}
 
 // maxHolderText bounds the ID and the host of a Holder, in bytes.
 const maxHolderText = 255
 
-// HoldRequest is a WatchRequest of a client that takes turns with others. Keep is implied, and
-// Forget is ignored. Done counts from any client; all else counts only from the holder.
-type HoldRequest struct {
-	WatchRequest
-	Client Holder `json:"client"`
-	// Take makes the client the holder if there is none, or if the holder's ID is Replaces.
-	Take     bool     `json:"take,omitempty"`
-	Replaces string   `json:"replaces,omitempty"`
-	Failed   *Failure `json:"failed,omitempty"`
-}
-
-// Hold is the response to a HoldRequest.
-type Hold struct {
-	Holder Holder       `json:"holder"` // zero if there is none
-	Events []WatchEvent `json:"events"` // only for the holder
-	// Leadership differs between two responses if the leader has changed or restarted meanwhile.
-	Leadership string `json:"leadership"`
-}
-
 // Hold is like Next for the holder of a durable watch. Any other client learns at once who holds
 // it, and does not change its rule. A request may be repeated.
-func (w *Watches) Hold(ctx context.Context, q HoldRequest) (h Hold, err error) {
+func (w *Watches) Hold(ctx context.Context, q funcapi.WatchHoldRequest) (h funcapi.WatchHold, err error) {
 	q.Keep = true
 	name, err := triggerOf(q.Name)
 	if err != nil {
@@ -59,7 +33,7 @@ func (w *Watches) Hold(ctx context.Context, q HoldRequest) (h Hold, err error) {
 		return h, err
 	}
 
-	h = Hold{Events: []WatchEvent{}, Leadership: w.leadership}
+	h = funcapi.WatchHold{Events: []funcapi.WatchEvent{}, Leadership: w.leadership}
 	h.Holder, err = w.take(ctx, name, &q)
 	if err != nil || h.Holder.ID != q.Client.ID {
 		return h, err
@@ -84,7 +58,7 @@ func (w *Watches) Hold(ctx context.Context, q HoldRequest) (h Hold, err error) {
 }
 
 // take returns the holder of a watch, after making the client that if it asks and may be.
-func (w *Watches) take(ctx context.Context, name string, q *HoldRequest) (Holder, error) {
+func (w *Watches) take(ctx context.Context, name string, q *funcapi.WatchHoldRequest) (funcapi.WatchHolder, error) {
 	for {
 		holder, stored, err := holderOf(ctx, w.meta, name)
 		isFree := holder.ID == "" || holder.ID == q.Replaces
@@ -96,7 +70,7 @@ func (w *Watches) take(ctx context.Context, name string, q *HoldRequest) (Holder
 		holder.Since = time.Unix(0, w.clock())
 		value, err := json.Marshal(holder)
 		if err != nil {
-			return Holder{}, err
+			return funcapi.WatchHolder{}, err
 		}
 		err = w.commit(ctx, &fs.PutNote{Name: holdNote(name), Value: value, Old: stored})
 		if fs.KindOf(err) != fs.KindConflict {
@@ -105,42 +79,35 @@ func (w *Watches) take(ctx context.Context, name string, q *HoldRequest) (Holder
 	}
 }
 
-// ReleaseRequest ends the hold on a durable watch.
-type ReleaseRequest struct {
-	Name string `json:"name"`
-	// Holder is the ID of the only holder to release. If it is empty, any is released.
-	Holder string `json:"holder,omitempty"`
-}
-
 // Release ends a hold, and returns its holder, or the zero Holder if it has ended none.
-func (w *Watches) Release(ctx context.Context, q ReleaseRequest) (Holder, error) {
+func (w *Watches) Release(ctx context.Context, q funcapi.WatchReleaseRequest) (funcapi.WatchHolder, error) {
 	name, err := triggerOf(q.Name)
 	if err != nil {
-		return Holder{}, err
+		return funcapi.WatchHolder{}, err
 	}
 	return w.release(ctx, name, q.Holder)
 }
 
-func (w *Watches) release(ctx context.Context, name, id string) (Holder, error) {
+func (w *Watches) release(ctx context.Context, name, id string) (funcapi.WatchHolder, error) {
 	holder, stored, err := holderOf(ctx, w.meta, name)
 	if err != nil || holder.ID == "" || (id != "" && holder.ID != id) {
-		return Holder{}, err
+		return funcapi.WatchHolder{}, err
 	}
 
 	err = w.commit(ctx, &fs.PutNote{Name: holdNote(name), Old: stored})
 	if fs.KindOf(err) == fs.KindConflict { // that hold has ended meanwhile
-		return Holder{}, nil
+		return funcapi.WatchHolder{}, nil
 	}
 	return holder, err
 }
 
 // HolderOf returns the holder of the watch with a trigger name, or the zero Holder.
-func HolderOf(ctx context.Context, m fs.Meta, trigger string) (Holder, error) {
+func HolderOf(ctx context.Context, m fs.Meta, trigger string) (funcapi.WatchHolder, error) {
 	holder, _, err := holderOf(ctx, m, trigger)
 	return holder, err
 }
 
-func holderOf(ctx context.Context, m fs.Meta, trigger string) (holder Holder, stored []byte, err error) {
+func holderOf(ctx context.Context, m fs.Meta, trigger string) (holder funcapi.WatchHolder, stored []byte, err error) {
 	stored, err = m.Note(ctx, holdNote(trigger))
 	if err != nil || len(stored) == 0 {
 		return holder, nil, err
@@ -153,9 +120,9 @@ func holdNote(trigger string) string { return "holder/" + trigger }
 
 // nextUnlessHeld serves a client of a durable watch that knows no holds, as one of release 0.8.0.
 // It gets no events while another client holds the watch.
-func (w *Watches) nextUnlessHeld(ctx context.Context, name string, q *WatchRequest,
-	next func() ([]WatchEvent, error),
-) ([]WatchEvent, error) {
+func (w *Watches) nextUnlessHeld(ctx context.Context, name string, q *funcapi.WatchRequest,
+	next func() ([]funcapi.WatchEvent, error),
+) ([]funcapi.WatchEvent, error) {
 	holder, _, err := holderOf(ctx, w.meta, name)
 	if err != nil {
 		return nil, err
@@ -174,7 +141,7 @@ func (w *Watches) nextUnlessHeld(ctx context.Context, name string, q *WatchReque
 		return nil, fs.Errorf("watch", fs.KindWouldBlock, q.Name,
 			"process %d on %q holds this watch; try again when it has ended", holder.PID, holder.Host)
 	}
-	return []WatchEvent{}, fs.Sleep(ctx, standbyPause)
+	return []funcapi.WatchEvent{}, fs.Sleep(ctx, standbyPause)
 }
 
 // standbyPause keeps such a client from asking without a break.

@@ -6,20 +6,14 @@ import (
 	"sync"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 )
 
 // This file has the dead letters of durable watches.
 
-// RequeueRequest retries or drops dead letters of a durable watch.
-type RequeueRequest struct {
-	Name string            `json:"name"`
-	IDs  []fs.InvocationID `json:"ids,omitempty"` // all, if there are none
-	Drop bool              `json:"drop,omitempty"`
-}
-
 // Requeue retries or drops dead letters, and returns their number.
-func (w *Watches) Requeue(ctx context.Context, q RequeueRequest) (uint64, error) {
+func (w *Watches) Requeue(ctx context.Context, q funcapi.WatchRequeueRequest) (uint64, error) {
 	name, err := w.Find(ctx, q.Name)
 	if err != nil {
 		return 0, err

@@ -6,18 +6,11 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 )
 
 // This file ends the events that a client has handled or failed on.
-
-// A Failure is a failed attempt to handle an event.
-type Failure struct {
-	ID      fs.InvocationID `json:"id"`
-	Attempt uint32          `json:"attempt"` // the event's Attempts: a repetition counts once
-	Error   string          `json:"error"`
-	GiveUp  bool            `json:"give_up,omitempty"` // the event becomes a dead letter
-}
 
 // maxError bounds the stored error of a Failure, in bytes.
 const maxError = 1000
@@ -50,7 +43,7 @@ func (w *Watches) done(ctx context.Context, name string, ids []fs.InvocationID, 
 }
 
 // fail counts a failed attempt, if there is one.
-func (w *Watches) fail(ctx context.Context, name string, f *Failure) error {
+func (w *Watches) fail(ctx context.Context, name string, f *funcapi.WatchFailure) error {
 	if f == nil {
 		return nil
 	}

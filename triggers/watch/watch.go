@@ -1,19 +1,17 @@
 package watch
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"slices"
 	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch/admit"
-	"github.com/wakefs/wakefs/triggers/run/chain"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -54,73 +52,9 @@ const (
 	WatchExpiry = 5 * time.Minute  // an ephemeral watch expires after this long without a request
 )
 
-// WatchRequest asks for the next events of a watch. The first request creates the watch.
-type WatchRequest struct {
-	Name string `json:"name"` // of the watch
-	// durable: keep events while no client is connected
-	Keep   bool     `json:"keep,omitempty"`
-	Events string   `json:"events"` // event types, as in //wake:on
-	Globs  []string `json:"globs"`  // as in //wake:on
-	// acknowledges events, which are not delivered again
-	Done   []fs.InvocationID `json:"done,omitempty"`
-	NoWait bool              `json:"no_wait,omitempty"` // return at once if there are no events
-	Busy   bool              `json:"busy,omitempty"`    // keep-alive only: return no events
-	Forget bool              `json:"forget,omitempty"`  // remove the watch instead
-	// Started says that the client has used the watch before. If an ephemeral one has ended since,
-	// the request fails, because a new one would hide the gap.
-	Started bool `json:"started,omitempty"`
-	// One asks for a single event, so that the next is judged when its turn has come. A leader of
-	// release 0.8.0 ignores it.
-	One bool `json:"one,omitempty"`
-}
-
-// WatchEvent is an event as a watch delivers it.
-type WatchEvent struct {
-	ID      fs.InvocationID `json:"id"`
-	Type    string          `json:"type"`
-	Path    string          `json:"path"`
-	OldPath string          `json:"old_path,omitempty"`
-	Ino     fs.Ino          `json:"ino"`
-	Mode    uint32          `json:"mode"`
-	Size    int64           `json:"size_bytes"`
-	UID     uint32          `json:"uid"`
-	GID     uint32          `json:"gid"`
-	Time    time.Time       `json:"time"`
-	Chain   []string        `json:"chain"` // functions that led to it, earliest first
-
-	Attempts uint32 `json:"attempts,omitempty"` // that have failed so far
-
-	// The bytes of Path and OldPath, if they are not UTF-8: JSON strings cannot hold those.
-	RawPath    []byte `json:"path_base64,omitempty"`
-	RawOldPath []byte `json:"old_path_base64,omitempty"`
-}
-
-// Paths returns Path and OldPath as the file system has them, also after a trip through JSON.
-func (e *WatchEvent) Paths() (path, oldPath string) {
-	return cmp.Or(string(e.RawPath), e.Path), cmp.Or(string(e.RawOldPath), e.OldPath)
-}
-
-// rawPath returns the bytes of a path that JSON would alter, and nil for any other.
-func rawPath(p string) []byte {
-	if utf8.ValidString(p) {
-		return nil
-	}
-	return []byte(p)
-}
-
-// EventOf returns the event of an invocation.
-func EventOf(inv *fs.Invocation) WatchEvent {
-	e := &inv.Event
-	return WatchEvent{
-		ID: inv.ID, Type: e.Type.String(), Path: e.Path, OldPath: e.OldPath, Ino: e.Ino, Mode: e.Mode, Size: e.Size,
-		UID: e.UID, GID: e.GID, RawPath: rawPath(e.Path), RawOldPath: rawPath(e.OldPath),
-		Time: time.Unix(0, e.Time), Chain: append([]string{}, chain.Names(e.Chain)...), Attempts: inv.Attempt,
-	}
-}
-
 // Next returns the oldest unacknowledged events. It returns none if none arrives within 20 seconds
 // or, with NoWait, if there is none.
-func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error) {
+func (w *Watches) Next(ctx context.Context, q funcapi.WatchRequest) ([]funcapi.WatchEvent, error) {
 	name, err := triggerOf(q.Name)
 	if err != nil {
 		return nil, err
@@ -133,10 +67,10 @@ func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error
 		return nil, err
 	}
 	if err := w.done(ctx, name, q.Done, q.Keep); err != nil || q.Keep && q.Busy {
-		return []WatchEvent{}, err
+		return []funcapi.WatchEvent{}, err
 	}
 
-	next := func() ([]WatchEvent, error) {
+	next := func() ([]funcapi.WatchEvent, error) {
 		if err := w.begin(ctx, name, registry.MatchOf(rule), &q); err != nil {
 			return nil, err
 		}
@@ -156,7 +90,7 @@ func triggerOf(watch string) (string, error) {
 	return registry.WatchPrefix + watch, nil
 }
 
-func ruleOf(q *WatchRequest) (*script.Rule, error) {
+func ruleOf(q *funcapi.WatchRequest) (*script.Rule, error) {
 	rule, err := script.ParseRule(q.Events, q.Globs)
 	if err != nil {
 		return nil, fs.E("watch", fs.KindInvalid, "", err)
@@ -169,11 +103,11 @@ func ruleOf(q *WatchRequest) (*script.Rule, error) {
 }
 
 // poll returns the events that a request asks for, and keeps an ephemeral watch alive.
-func (w *Watches) poll(ctx context.Context, name string, ready bool, q *WatchRequest) ([]WatchEvent, error) {
+func (w *Watches) poll(ctx context.Context, name string, ready bool, q *funcapi.WatchRequest) ([]funcapi.WatchEvent, error) {
 	w.renew(name, q.Keep)
 	defer w.renew(name, q.Keep)
 	if q.Busy {
-		return []WatchEvent{}, nil
+		return []funcapi.WatchEvent{}, nil
 	}
 
 	soon := ctx // with NoWait, an empty answer must not be the result of a stall
@@ -184,13 +118,13 @@ func (w *Watches) poll(ctx context.Context, name string, ready bool, q *WatchReq
 	}
 	events, err := w.await(soon, query{name: name, ready: ready, wait: !q.NoWait, one: q.One})
 	if soon.Err() != nil {
-		return []WatchEvent{}, ctx.Err()
+		return []funcapi.WatchEvent{}, ctx.Err()
 	}
 	return events, err
 }
 
 // begin registers a watch if it is new or its rule has changed.
-func (w *Watches) begin(ctx context.Context, name string, match fs.Match, q *WatchRequest) error {
+func (w *Watches) begin(ctx context.Context, name string, match fs.Match, q *funcapi.WatchRequest) error {
 	list, err := w.meta.Triggers(ctx)
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/meta"
 )
 
@@ -34,21 +35,21 @@ func newWatches(t *testing.T) *Watches {
 	return w
 }
 
-func request(client string) HoldRequest {
-	return HoldRequest{
-		WatchRequest: WatchRequest{Name: "w", Events: "ready", Globs: []string{"/*"}, NoWait: true},
-		Client:       Holder{ID: client},
+func request(client string) funcapi.WatchHoldRequest {
+	return funcapi.WatchHoldRequest{
+		WatchRequest: funcapi.WatchRequest{Name: "w", Events: "ready", Globs: []string{"/*"}, NoWait: true},
+		Client:       funcapi.WatchHolder{ID: client},
 	}
 }
 
 func TestInvalidRequests(t *testing.T) {
 	w := newWatches(t)
-	for name, spoil := range map[string]func(*HoldRequest){
-		"no name":             func(q *HoldRequest) { q.Name = "" },
-		"a slash in the name": func(q *HoldRequest) { q.Name = "a/b" },
-		"an unknown event":    func(q *HoldRequest) { q.Events = "appear" },
-		"a glob for folders":  func(q *HoldRequest) { q.Globs = []string{"/in/*/"} },
-		"no client":           func(q *HoldRequest) { q.Client.ID = "" },
+	for name, spoil := range map[string]func(*funcapi.WatchHoldRequest){
+		"no name":             func(q *funcapi.WatchHoldRequest) { q.Name = "" },
+		"a slash in the name": func(q *funcapi.WatchHoldRequest) { q.Name = "a/b" },
+		"an unknown event":    func(q *funcapi.WatchHoldRequest) { q.Events = "appear" },
+		"a glob for folders":  func(q *funcapi.WatchHoldRequest) { q.Globs = []string{"/in/*/"} },
+		"no client":           func(q *funcapi.WatchHoldRequest) { q.Client.ID = "" },
 	} {
 		q := request("a")
 		spoil(&q)
@@ -150,10 +151,10 @@ func TestLettersAboutEarlierContents(t *testing.T) {
 
 func TestPathsSurviveJSON(t *testing.T) {
 	for _, paths := range [][2]string{{"/ä", ""}, {"/\xff", "/a"}, {"/a", "/\xff"}} {
-		text, err := json.Marshal(EventOf(&fs.Invocation{Event: fs.Event{Path: paths[0], OldPath: paths[1]}}))
+		text, err := json.Marshal(funcapi.EventOf(&fs.Invocation{Event: fs.Event{Path: paths[0], OldPath: paths[1]}}))
 		must(t, err)
 
-		var e WatchEvent
+		var e funcapi.WatchEvent
 		must(t, json.Unmarshal(text, &e))
 		if path, oldPath := e.Paths(); [2]string{path, oldPath} != paths {
 			t.Errorf("%q became %q and %q", paths, path, oldPath)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/dispatch/admit"
 	"github.com/wakefs/wakefs/triggers/run/gate"
 )
@@ -27,7 +28,7 @@ type query struct {
 
 // A delivery is the result of one pass over a watch's queue.
 type delivery struct {
-	events    []WatchEvent
+	events    []funcapi.WatchEvent
 	obsolete  []fs.InvocationID
 	held      bool // an arrival waits for its file
 	delayed   bool // an event waits to see if its name stays
@@ -35,7 +36,7 @@ type delivery struct {
 }
 
 // await returns the oldest events that can be delivered.
-func (w *Watches) await(ctx context.Context, q query) ([]WatchEvent, error) {
+func (w *Watches) await(ctx context.Context, q query) ([]funcapi.WatchEvent, error) {
 	for {
 		_, at, err := w.meta.Changes(ctx, 0)
 		if err != nil {
@@ -61,7 +62,7 @@ func (w *Watches) await(ctx context.Context, q query) ([]WatchEvent, error) {
 // collect reads a watch's queue up to the first page with events that can be delivered, and drops
 // the obsolete ones. With q.wait, it waits while the queue is empty.
 func (w *Watches) collect(ctx context.Context, q query) (found delivery, err error) {
-	found.events = []WatchEvent{}
+	found.events = []funcapi.WatchEvent{}
 	for after := fs.InvocationID(0); ; {
 		page, err := w.meta.Waiting(ctx, q.name, after, WatchPage, q.wait && after == 0)
 		if err != nil {
@@ -99,7 +100,7 @@ func (w *Watches) sort(ctx context.Context, to *delivery, inv fs.Invocation, beh
 		return nil
 	}
 	if inv.Event.Type != fs.EventArrive {
-		to.events = append(to.events, EventOf(&inv))
+		to.events = append(to.events, funcapi.EventOf(&inv))
 		return nil
 	}
 
@@ -113,7 +114,7 @@ func (w *Watches) sort(ctx context.Context, to *delivery, inv fs.Invocation, beh
 
 	switch v.Action {
 	case admit.RunEvent:
-		to.events = append(to.events, EventOf(new(v.Shown())))
+		to.events = append(to.events, funcapi.EventOf(new(v.Shown())))
 	case admit.DropEvent:
 		to.obsolete = append(to.obsolete, inv.ID)
 	default:

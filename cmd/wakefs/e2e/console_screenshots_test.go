@@ -14,6 +14,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/examples"
@@ -217,7 +218,7 @@ func TestScreenshotsOfChanges(t *testing.T) {
 	b.shoot("change-function")
 
 	old := strings.Replace(string(examples.Library()[0].Source), "arrive,remove,", "arrive,", 1)
-	lock := install.Lock{Source: "thumbnail", SHA256: install.Sum("small", map[string]string{"small.go": old})}
+	lock := funcapi.Lock{Source: "thumbnail", SHA256: install.Sum("small", map[string]string{"small.go": old})}
 	n.write("triggers/small/small.lock", lock.Text())
 	n.write("triggers/small/small.params", "Size: 64\n")
 	n.write("triggers/small/small.go", old)

@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // campaign drops files into the folders of functions that count, append, move, fan out and read
@@ -445,7 +445,7 @@ func (c *campaign) report() {
 		lines := bufio.NewScanner(bytes.NewReader(b))
 		lines.Buffer(nil, 1<<20)
 		for lines.Scan() {
-			var e calllog.Entry
+			var e funcapi.Entry
 			if json.Unmarshal(lines.Bytes(), &e) != nil {
 				continue // cut by a kill
 			}

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // TestTriggerTest runs a script with no node at all.
@@ -64,7 +64,7 @@ func TestLogsFollow(t *testing.T) {
 	n.write("inbox/a.txt", "hello")
 	n.eventually("the follower prints the invocation", func() error {
 		for line := range bytes.Lines([]byte(out.String())) {
-			var e calllog.Entry
+			var e funcapi.Entry
 			if json.Unmarshal(line, &e) == nil && e.Result == "done" && e.Path == "/inbox/a.txt" {
 				return nil
 			}

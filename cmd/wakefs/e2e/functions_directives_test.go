@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy"
 )
 
@@ -322,7 +322,7 @@ func TestOrderJourney(t *testing.T) {
 	n.expect("log", want)
 	var conflicts int
 	for line := range strings.Lines(n.ok("trigger", "logs", "append", "--json", "-n", "0")) {
-		var e calllog.Entry
+		var e funcapi.Entry
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			t.Fatal(err)
 		}

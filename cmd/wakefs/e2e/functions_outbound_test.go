@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // TestOutboundJourney posts arriving files, signed with a secret that must stay hidden. Requests
@@ -113,7 +113,7 @@ func TestOutboundJourney(t *testing.T) {
 
 	var shown string
 	for line := range strings.Lines(n.ok("trigger", "logs", "hook", "--json", "-n", "0")) {
-		var e calllog.Entry
+		var e funcapi.Entry
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			t.Fatal(err)
 		}

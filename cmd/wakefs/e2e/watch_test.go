@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/wakefs/wakefs/triggers/watch"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // TestWatch follows file events from outside. A named watch must miss nothing while it is not
@@ -44,7 +44,7 @@ func TestWatch(t *testing.T) {
 	n.stop()
 	n.start()
 
-	var first watch.WatchEvent
+	var first funcapi.WatchEvent
 	if err := json.Unmarshal([]byte(n.ok(watchArgs("--json", "-n", "1")...)), &first); err != nil || first.Type != "arrive" ||
 		first.Size != 1 {
 		t.Fatalf("the first event: %+v, %v", first, err)

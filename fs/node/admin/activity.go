@@ -4,8 +4,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
-	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // The requests and responses that only the console makes. The leader answers from memory. Of the
@@ -69,11 +68,11 @@ type (
 	}
 	// Tried is the response to "trigger.try".
 	Tried struct {
-		Errors script.Errors `json:"errors,omitempty"` // why it would be refused
-		Call   *Entry        `json:"call,omitempty"`
-		Asleep bool          `json:"asleep,omitempty"` // no rule matches Path
+		Errors funcapi.ScriptErrors `json:"errors,omitempty"` // why it would be refused
+		Call   *Entry               `json:"call,omitempty"`
+		Asleep bool                 `json:"asleep,omitempty"` // no rule matches Path
 		// Files has what the call would have written. A node of an earlier release leaves it out.
-		Files []calllog.PreviewFile `json:"files,omitempty"`
+		Files []funcapi.PreviewFile `json:"files,omitempty"`
 	}
 )
 

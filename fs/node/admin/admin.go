@@ -10,15 +10,9 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/fs/trust"
-	"github.com/wakefs/wakefs/triggers/calllog"
-	"github.com/wakefs/wakefs/triggers/deploy/registry"
-	"github.com/wakefs/wakefs/triggers/dispatch"
-	"github.com/wakefs/wakefs/triggers/dispatch/passes"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
-	"github.com/wakefs/wakefs/triggers/install"
-	"github.com/wakefs/wakefs/triggers/script"
-	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 // The requests and responses. Each comment names the call that uses the type.
@@ -143,9 +137,9 @@ type (
 		// their files, under this leader.
 		Unselected uint64 `json:"unselected,omitempty"`
 		// Passes are its passes over files that have not ended, oldest first.
-		Passes []passes.Progress `json:"passes,omitempty"`
+		Passes []funcapi.PassProgress `json:"passes,omitempty"`
 		// Stepping lists the oldest ten events whose calls have asked for a further step.
-		Stepping []dispatch.Stepping `json:"stepping,omitempty"`
+		Stepping []funcapi.Stepping `json:"stepping,omitempty"`
 		// Unfinished counts the dead letters, of the oldest 1,000, whose files' writers broke off.
 		Unfinished uint64 `json:"unfinished,omitempty"`
 		// Strays has the first files that were probably meant for it, and have not woken it.
@@ -154,7 +148,7 @@ type (
 		// Attention has the function's entries of Status.Attention. A leader of release 0.9.0 omits it.
 		Attention []Problem `json:"attention,omitempty"`
 		// Problems are those for which it has said that it needs a person, oldest first.
-		Problems []registry.Problem `json:"problems,omitempty"`
+		Problems []funcapi.Problem `json:"problems,omitempty"`
 		// Recall is set while its live version is one of a sample that can lose data.
 		Recall *Recall `json:"recall,omitempty"`
 		// Missing says that its script has gone, and none has been accepted since. Its events wait.
@@ -264,11 +258,11 @@ type (
 		// Asked is the budget of its script, if --owner-budget makes Budget smaller.
 		Asked *Budget `json:"asked_budget,omitempty"`
 
-		Params    []script.Param  `json:"params,omitempty"`
-		Rights    []install.Line  `json:"rights,omitempty"`    // what it may do, as in a review
-		Installed *install.Origin `json:"installed,omitempty"` // nil if it has no lock
+		Params    []funcapi.Param      `json:"params,omitempty"`
+		Rights    []funcapi.ReviewLine `json:"rights,omitempty"`    // what it may do, as in a review
+		Installed *funcapi.Origin      `json:"installed,omitempty"` // nil if it has no lock
 
-		ImageOnNodes []dispatch.ImageOnNode `json:"image_on_nodes,omitempty"` // nil if it has no image
+		ImageOnNodes []funcapi.ImageOnNode `json:"image_on_nodes,omitempty"` // nil if it has no image
 	}
 )
 
@@ -443,8 +437,8 @@ type RunReport struct {
 
 // WatchAnswer is the response to "watch".
 type WatchAnswer struct {
-	Mount  string             `json:"mount,omitempty"`
-	Events []watch.WatchEvent `json:"events"`
+	Mount  string               `json:"mount,omitempty"`
+	Events []funcapi.WatchEvent `json:"events"`
 	// the bytes of Mount, if they are not UTF-8
 	RawMount []byte `json:"mount_base64,omitempty"`
 }
@@ -456,8 +450,8 @@ type Watch struct {
 	Waiting uint64    `json:"waiting"`            // events that no program has acknowledged
 	Oldest  time.Time `json:"oldest_at,omitzero"` // the time of the first of them
 
-	Dead   uint64       `json:"dead"`            // events that it has given up on
-	Holder watch.Holder `json:"holder,omitzero"` // the process that gets its events
+	Dead   uint64              `json:"dead"`            // events that it has given up on
+	Holder funcapi.WatchHolder `json:"holder,omitzero"` // the process that gets its events
 }
 
 // Damaged reports whether the check found damage that it did not repair.
@@ -467,7 +461,7 @@ func (r *CheckReport) Damaged() bool {
 
 // Trial describes one call of a script that was run without a node.
 type Trial struct {
-	calllog.Entry
+	funcapi.Entry
 	Files []TrialFile `json:"files"`
 	// why the event would not have woken the script; empty if it would
 	Asleep string `json:"-"`

@@ -4,11 +4,9 @@ import (
 	"context"
 	"encoding/json"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/fs/wire"
-	"github.com/wakefs/wakefs/triggers/dispatch/passes"
-	"github.com/wakefs/wakefs/triggers/run"
-	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 // A Method declares a call with a request of type Q and one response of type A. Its value is the
@@ -129,7 +127,7 @@ const (
 	RunFunction      Stream[RunRequest, RunReport]           = "trigger.run"
 	ReadLogs         Stream[LogsRequest, Entry]              = "trigger.logs"
 	AddSecret        Method[SecretRequest, None]             = "secret.set"
-	ListSecrets      Method[None, []run.SecretInfo]          = "secret.list"
+	ListSecrets      Method[None, []funcapi.SecretInfo]      = "secret.list"
 	RemoveSecret     Method[SecretRequest, None]             = "secret.remove"
 )
 
@@ -144,14 +142,14 @@ const (
 
 // The calls about events.
 const (
-	ListWaiting     Method[WaitingRequest, Waiting]                    = "trigger.waiting"
-	ListDeadLetters Method[FunctionRequest, List[Invocation]]          = "trigger.dead"
-	Requeue         Method[RequeueRequest, uint64]                     = "trigger.requeue"
-	RollbackDrops   Method[FunctionRequest, uint64]                    = "trigger.rollback-drops"
-	RetryDrops      Method[RequeueRequest, uint64]                     = "trigger.retry-drops"
-	CancelCalls     Method[CancelRequest, int]                         = "trigger.cancel"
-	CancelPasses    Method[CancelPassesRequest, List[passes.Progress]] = "trigger.cancel-passes"
-	AwaitIdle       Method[WaitRequest, None]                          = "trigger.wait"
-	PollWatch       Method[watch.WatchRequest, WatchAnswer]            = "watch"
-	ListWatches     Method[None, []Watch]                              = "watch.list"
+	ListWaiting     Method[WaitingRequest, Waiting]                         = "trigger.waiting"
+	ListDeadLetters Method[FunctionRequest, List[Invocation]]               = "trigger.dead"
+	Requeue         Method[RequeueRequest, uint64]                          = "trigger.requeue"
+	RollbackDrops   Method[FunctionRequest, uint64]                         = "trigger.rollback-drops"
+	RetryDrops      Method[RequeueRequest, uint64]                          = "trigger.retry-drops"
+	CancelCalls     Method[CancelRequest, int]                              = "trigger.cancel"
+	CancelPasses    Method[CancelPassesRequest, List[funcapi.PassProgress]] = "trigger.cancel-passes"
+	AwaitIdle       Method[WaitRequest, None]                               = "trigger.wait"
+	PollWatch       Method[funcapi.WatchRequest, WatchAnswer]               = "watch"
+	ListWatches     Method[None, []Watch]                                   = "watch.list"
 )

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 )
 
 // The calls about what has become of files. A leader of release 0.8.0 has none of them, and fails

@@ -2,8 +2,7 @@ package admin
 
 import (
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/install"
-	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 type (
@@ -11,7 +10,7 @@ type (
 	// functions. Each is made or refused on its own. The response is an Installed for each, in the
 	// same order.
 	InstallRequest struct {
-		Functions []install.Request `json:"functions"`
+		Functions []funcapi.InstallRequest `json:"functions"`
 		// As is the user whose permissions apply. The zero value is root.
 		As fs.Cred `json:"as"`
 	}
@@ -22,10 +21,10 @@ type (
 		Offset int    `json:"offset"`
 		Data   []byte `json:"data"`
 	}
-	// Installed is the outcome of an install.Request. Without an Error, and unless that was a dry
+	// Installed is the outcome of an funcapi.InstallRequest. Without an Error, and unless that was a dry
 	// run, the version of the plan is live.
 	Installed struct {
-		install.Plan
+		funcapi.Plan
 		Diff string `json:"diff,omitempty"` // from the live version, for a dry run
 		// Needs lists what the cluster lacks for the function's calls to succeed.
 		Needs []string `json:"needs,omitempty"`
@@ -37,8 +36,8 @@ type (
 		// Disabled says that the function is, and stays, disabled.
 		Disabled bool `json:"disabled,omitempty"`
 
-		Error  string        `json:"error,omitempty"`
-		Errors script.Errors `json:"errors,omitempty"` // Error in parts, if it is about the files
+		Error  string               `json:"error,omitempty"`
+		Errors funcapi.ScriptErrors `json:"errors,omitempty"` // Error in parts, if it is about the files
 	}
 	// AppliedRequest is the request of "trigger.applied". The response is the list of the Functions
 	// that an apply with this label has installed.

@@ -5,9 +5,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
-	"github.com/wakefs/wakefs/triggers/watch"
+	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 )
 
 // The output of --json is a stable interface. Keys are in snake case and end in their unit
@@ -60,12 +59,12 @@ func (d Disk) MarshalJSON() ([]byte, error) {
 }
 
 // Pace holds a function's statistics on this node.
-type Pace struct{ calllog.Pace }
+type Pace struct{ funcapi.Pace }
 
 // MarshalJSON implements json.Marshaler.
 func (p Pace) MarshalJSON() ([]byte, error) {
 	type used struct {
-		calllog.Used
+		funcapi.Used
 		CPU     float64 `json:"cpu_seconds"`
 		Wall    float64 `json:"wall_seconds"`
 		Wake    float64 `json:"wake_seconds"`
@@ -74,7 +73,7 @@ func (p Pace) MarshalJSON() ([]byte, error) {
 	}
 	u := &p.Used
 	return json.Marshal(struct {
-		calllog.Pace
+		funcapi.Pace
 		Used   used    `json:"used"`
 		Rate   float64 `json:"calls_per_second"`
 		P50    float64 `json:"p50_seconds"`
@@ -148,7 +147,7 @@ func (i Invocation) MarshalJSON() ([]byte, error) {
 		retry = time.Unix(0, i.RetryAt)
 	}
 	return json.Marshal(struct {
-		watch.WatchEvent
+		funcapi.WatchEvent
 		Trigger   string    `json:"trigger"`
 		Attempts  uint32    `json:"attempts"` // failed attempts
 		Error     string    `json:"error,omitempty"`
@@ -164,14 +163,14 @@ func (i Invocation) MarshalJSON() ([]byte, error) {
 		Wait      wait.Wait `json:"wait,omitzero"`
 		fs.Invocation
 	}{
-		watch.EventOf(&i.Invocation), i.Trigger, i.Attempt, i.Error, i.Stage(), i.Dead, retry, i.Since, i.Node,
+		funcapi.EventOf(&i.Invocation), i.Trigger, i.Attempt, i.Error, i.Stage(), i.Dead, retry, i.Since, i.Node,
 		i.Output, i.Postponed, i.Open, i.Reason, i.Wait, i.Invocation,
 	})
 }
 
 // Entry is an entry of the function log.
 type Entry struct {
-	calllog.Entry
+	funcapi.Entry
 	// CallChanges has every path that the call changed. Only `function show INVOCATION` sets it.
 	CallChanges *CallChanges `json:"-"`
 }
@@ -185,7 +184,7 @@ func (e Entry) MarshalJSON() ([]byte, error) {
 }
 
 type entry struct {
-	calllog.Entry
+	funcapi.Entry
 	Wall    float64        `json:"wall_seconds"`
 	CPU     float64        `json:"cpu_seconds"`
 	Latency float64        `json:"latency_seconds"`
@@ -200,18 +199,18 @@ type entry struct {
 }
 
 type httpCall struct {
-	calllog.HTTPCall
+	funcapi.HTTPCall
 	Sent     int     `json:"sent_bytes"`
 	Received int     `json:"received_bytes"`
 	Took     float64 `json:"took_seconds"`
 }
 
 type tcpCall struct {
-	calllog.TCPCall
+	funcapi.TCPCall
 	Took float64 `json:"took_seconds"`
 }
 
-func newEntry(e *calllog.Entry) entry {
+func newEntry(e *funcapi.Entry) entry {
 	out := entry{
 		*e, e.Wall.Seconds(), e.CPU.Seconds(), e.Latency.Seconds(), e.Memory, e.Read, e.Written, e.Batch, e.Chain, nil,
 		nil, e.Effects,

@@ -13,12 +13,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/trust"
-	"github.com/wakefs/wakefs/triggers/calllog"
-	"github.com/wakefs/wakefs/triggers/install"
-	"github.com/wakefs/wakefs/triggers/run"
-	"github.com/wakefs/wakefs/triggers/script"
-	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write testdata from what is printed now")
@@ -33,10 +29,10 @@ func outputs() map[string]any {
 		Owner: 1000, Deployed: at, DeployedAt: at, Queued: 9, Done: 5, Failed: 2, Dead: 1, Backlog: 3,
 		LimitedUntil: at.Add(time.Minute),
 		Strays:       []Stray{{Path: "/photos/A.JPG", Cause: "other-case", Arrived: at}}, MoreStrays: true,
-		Pace: &Pace{calllog.Pace{
+		Pace: &Pace{funcapi.Pace{
 			Rate: 0.5, Calls: 6, P50: 2 * time.Millisecond, P99: 30 * time.Millisecond, Wake50: 40 * time.Microsecond,
 			Wake99: time.Second,
-			Used: calllog.Used{
+			Used: funcapi.Used{
 				Calls: map[string]uint64{"done": 5, "dead": 1}, CPU: 1500 * time.Millisecond, Wall: 2 * time.Second,
 				Woken: 6, Wake: time.Second, Read: 4096, Written: 512, Ops: 30, Conflicts: 1, ReadNear: 3072, ReadFar: 1024,
 			},
@@ -53,12 +49,12 @@ func outputs() map[string]any {
 	waiting := letter
 	waiting.Since, waiting.Node = at.Add(2*time.Second), "box1"
 	waiting.Dead, waiting.RetryAt, waiting.Event.Chain = false, at.Add(time.Second).UnixNano(), []string{"photosort"}
-	done := calllog.Entry{
+	done := funcapi.Entry{
 		Time: at, Trigger: "thumbnail", Version: "6a80c0b513", Invocation: 17, Attempt: 1, Event: "arrive",
 		Path: "/photos/a.jpg", Result: "done", Output: "256 x 128\n",
 		Wall: 8 * time.Millisecond, CPU: 5 * time.Millisecond, Latency: 520 * time.Microsecond, Memory: 1 << 20,
 		Read: 2048, Written: 512, Ops: 7,
-		HTTP: []calllog.HTTPCall{{
+		HTTP: []funcapi.HTTPCall{{
 			Method: "POST", URL: "https://hooks.example.com/", Status: 200, Sent: 10, Received: 2,
 			Took: 90 * time.Millisecond,
 		}},
@@ -111,9 +107,9 @@ func outputs() map[string]any {
 				TriggerVersion: fs.TriggerVersion{Version: "6a80c0b513", Size: 448, Deployed: at.UnixNano()}, Saved: at,
 			}},
 			Files: map[string]string{"thumbnail.go": "package thumbnail\n"}, Recent: List[Entry]{{Entry: done}},
-			Params: []script.Param{{Name: "In", Type: "string", Kind: "folder", Default: "/photos", Value: "/a", Set: true}},
-			Rights: []install.Line{{What: "runs as", Text: "user 1000"}},
-			Installed: &install.Origin{Trusted: true, Differs: true, Lock: install.Lock{
+			Params: []funcapi.Param{{Name: "In", Type: "string", Kind: "folder", Default: "/photos", Value: "/a", Set: true}},
+			Rights: []funcapi.ReviewLine{{What: "runs as", Text: "user 1000"}},
+			Installed: &funcapi.Origin{Trusted: true, Differs: true, Lock: funcapi.Lock{
 				Source: "https://example.com/t.git", Function: "thumbnail", Ref: "v1", Commit: "9f2c", SHA256: "5be1", Label: "ci",
 			}},
 		},
@@ -135,7 +131,7 @@ func outputs() map[string]any {
 			ID: "4kq7xw2m", Folder: "/inbox/acme", User: "ada", UID: 1001, State: LinkOpen, Created: at,
 			Expires: at.Add(time.Hour), MaxBytes: 4096, MaxFiles: 10, URL: "https://example.com/drop/4kq7xw2m-…",
 		},
-		"secret-list": []run.SecretInfo{{Name: "hook-token", Owner: 1000, Set: at}},
+		"secret-list": []funcapi.SecretInfo{{Name: "hook-token", Owner: 1000, Set: at}},
 		"token": Token{Text: "wakefs1.…", Member: trust.Member{
 			ID: "358706bc", Role: "mount", Created: at, Expires: at.Add(24 * time.Hour), Name: "laptop", Joined: at,
 		}},
@@ -165,7 +161,7 @@ func outputs() map[string]any {
 		"offsite-sync":   OffsiteSync{Point: "000042", Sent: 4096},
 		"offsite-verify": OffsiteVerdict{OffsitePoint: OffsitePoint{Name: "000042", TakenAt: at, Inodes: 40, Bytes: 8192}},
 		"version":        Build{Version: "0.1.0", Go: "go1.26.8", Platform: "linux/amd64"},
-		"watch":          watch.EventOf(&waiting.Invocation),
+		"watch":          funcapi.EventOf(&waiting.Invocation),
 	}
 }
 

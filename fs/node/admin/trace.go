@@ -3,7 +3,7 @@ package admin
 import (
 	"time"
 
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 type (
@@ -14,7 +14,7 @@ type (
 	}
 	// Trace is the response to "trigger.trace".
 	Trace struct {
-		calllog.Trace // of the logs of all nodes that have responded
+		funcapi.Trace // of the logs of all nodes that have responded
 		// Complete says that these logs have every event that the function has ever done.
 		Complete bool `json:"complete,omitempty"`
 		// Dead is the file's newest dead letter.

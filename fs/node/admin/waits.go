@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 )
 
 // This file is the one place that turns waits into the keys of release 0.7.0, and those keys back

@@ -4,20 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
-
-// A Problem is something for which a function has said that it needs a person.
-type Problem struct {
-	Name  string    `json:"name"`
-	Text  string    `json:"text"` // as private as the function's errors
-	Since time.Time `json:"since"`
-	// Dismissed is set on a worker.DiscardProblem that a person has ended. It stays, so that the
-	// next call does not begin it again.
-	Dismissed bool `json:"dismissed,omitempty"`
-}
 
 // ProblemsNote names the note with a function's problems.
 func ProblemsNote(function string) string { return "problems/" + function }
@@ -26,24 +16,24 @@ func ProblemsNote(function string) string { return "problems/" + function }
 // written it. So a new version cannot be left with a name that it never takes back, a new owner
 // learns nothing, and a note that an earlier release has not removed does no harm.
 type problemsNote struct {
-	Deployed int64     `json:"deployed"` // see fs.Trigger
-	Owner    uint32    `json:"owner"`
-	Problems []Problem `json:"problems"`
+	Deployed int64             `json:"deployed"` // see fs.Trigger
+	Owner    uint32            `json:"owner"`
+	Problems []funcapi.Problem `json:"problems"`
 }
 
 // Problems returns the problems of a function, oldest first.
-func Problems(ctx context.Context, m fs.Meta, t *fs.Trigger) ([]Problem, error) {
+func Problems(ctx context.Context, m fs.Meta, t *fs.Trigger) ([]funcapi.Problem, error) {
 	stored, err := m.Note(ctx, ProblemsNote(t.Name))
 	return decodeProblems(stored, t), err
 }
 
 // OpenProblems returns the problems of a function that no person has dismissed, oldest first.
-func OpenProblems(ctx context.Context, m fs.Meta, t *fs.Trigger) ([]Problem, error) {
+func OpenProblems(ctx context.Context, m fs.Meta, t *fs.Trigger) ([]funcapi.Problem, error) {
 	list, err := Problems(ctx, m, t)
-	return slices.DeleteFunc(list, func(p Problem) bool { return p.Dismissed }), err
+	return slices.DeleteFunc(list, func(p funcapi.Problem) bool { return p.Dismissed }), err
 }
 
-func decodeProblems(stored []byte, t *fs.Trigger) []Problem {
+func decodeProblems(stored []byte, t *fs.Trigger) []funcapi.Problem {
 	var note problemsNote
 	if len(stored) == 0 || json.Unmarshal(stored, &note) != nil { // the next change replaces it
 		return nil
@@ -56,7 +46,7 @@ func decodeProblems(stored []byte, t *fs.Trigger) []Problem {
 
 // ChangeProblems replaces the problems of a function by what change makes of them, unless t is no
 // longer its live deployment. It calls change again if another call has come between.
-func ChangeProblems(ctx context.Context, m fs.Meta, t *fs.Trigger, now int64, change func([]Problem) []Problem) error {
+func ChangeProblems(ctx context.Context, m fs.Meta, t *fs.Trigger, now int64, change func([]funcapi.Problem) []funcapi.Problem) error {
 	isSame := func(live fs.Trigger) bool { return live.Name == t.Name && live.Deployed == t.Deployed }
 	for {
 		old, err := m.Note(ctx, ProblemsNote(t.Name))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
 )
@@ -18,7 +19,7 @@ import (
 type Queue interface {
 	Stage(trigger string, id fs.InvocationID) sched.Stage
 	// Outdated logs that a scheduled pass has ended for the globs of a new version.
-	Outdated(t *fs.Trigger, p *Progress)
+	Outdated(t *fs.Trigger, p *funcapi.PassProgress)
 	// Discard drops those of a trigger's invocations that are not running, and returns them.
 	Discard(ctx context.Context, trigger string, ids []fs.InvocationID) ([]fs.InvocationID, error)
 }
@@ -44,14 +45,14 @@ type Feeder struct {
 	mu       sync.Mutex // leaf
 	triggers []fs.Trigger
 	fresh    bool // triggers were set since the last round
-	progress map[string][]Progress
+	progress map[string][]funcapi.PassProgress
 }
 
 // NewFeeder returns a Feeder; call Run to start it.
 func NewFeeder(o Options) *Feeder {
 	return &Feeder{
 		Options: o, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
-		functions: make(map[string]*function), progress: make(map[string][]Progress),
+		functions: make(map[string]*function), progress: make(map[string][]funcapi.PassProgress),
 	}
 }
 
@@ -120,7 +121,7 @@ func (f *Feeder) changeNow(ctx context.Context, name string, do func(*function) 
 
 // publish makes the state of a function's passes visible to Progress.
 func (fn *function) publish() {
-	var list []Progress
+	var list []funcapi.PassProgress
 	for i := range fn.records {
 		list = append(list, fn.records[i].progress(fn.eventsOf(fn.records[i].ID).files()))
 	}
@@ -265,7 +266,7 @@ func (f *Feeder) Start(ctx context.Context, t *fs.Trigger, plan *Plan, with ...f
 
 // Cancel ends a function's passes with the given globs, or all if over is empty. Calls that have
 // begun go on. It returns how far the passes had got.
-func (f *Feeder) Cancel(ctx context.Context, t *fs.Trigger, over string) (ended []Progress, err error) {
+func (f *Feeder) Cancel(ctx context.Context, t *fs.Trigger, over string) (ended []funcapi.PassProgress, err error) {
 	err = f.change(ctx, t.Name, func(fn *function) (err error) {
 		ended, err = fn.cancel(ctx, t, func(r *record) bool { return over == "" || r.Over == over })
 		return err
@@ -294,7 +295,7 @@ func (f *Feeder) Hand(ctx context.Context, from, to string) error {
 }
 
 // Progress describes a function's passes, oldest first.
-func (f *Feeder) Progress(ctx context.Context, name string) ([]Progress, error) {
+func (f *Feeder) Progress(ctx context.Context, name string) ([]funcapi.PassProgress, error) {
 	f.mu.Lock()
 	list, known := f.progress[name]
 	list = slices.Clone(list)
@@ -315,7 +316,7 @@ func (f *Feeder) Progress(ctx context.Context, name string) ([]Progress, error) 
 	}
 
 	for i := range list {
-		list[i].estimate(time.Unix(0, f.Clock()))
+		estimate(&list[i], time.Unix(0, f.Clock()))
 	}
 	return list, nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
 )
@@ -164,7 +165,7 @@ func (fn *function) review(ctx context.Context, e *events, all bool) (err error)
 
 // cancel ends the passes that match, and discards those of their events whose calls have not begun,
 // unless a remaining pass may count on them. It returns how far they had got.
-func (fn *function) cancel(ctx context.Context, t *fs.Trigger, match func(*record) bool) (ended []Progress, err error) {
+func (fn *function) cancel(ctx context.Context, t *fs.Trigger, match func(*record) bool) (ended []funcapi.PassProgress, err error) {
 	for _, r := range fn.records {
 		if !match(&r) {
 			continue

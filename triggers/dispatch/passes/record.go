@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // A Plan is a Selection whose files have been counted.
@@ -64,25 +65,9 @@ func decode(function string, note []byte) (list []record, err error) {
 	return list, nil
 }
 
-// Progress describes a pass that has not ended.
-type Progress struct {
-	Over      string    `json:"over"` // its globs
-	Scheduled bool      `json:"scheduled,omitempty"`
-	Started   time.Time `json:"started"`
-	Total     uint64    `json:"total"`    // files
-	Done      uint64    `json:"done"`     // files that were handled, skipped or given up
-	Unqueued  uint64    `json:"unqueued"` // files that have no event yet
-	// Canceled counts the files that get no call, because the pass was ended early.
-	Canceled uint64 `json:"canceled,omitempty"`
-	// Walking says that it is still looking for files.
-	Walking bool `json:"walking,omitempty"`
-	// Left is the time that the rest takes at the pace so far, in seconds. It is 0 if unknown.
-	Left float64 `json:"left_seconds,omitempty"`
-}
-
 // progress describes a pass of which the events for some files are still waiting.
-func (r *record) progress(waiting uint64) Progress {
-	p := Progress{
+func (r *record) progress(waiting uint64) funcapi.PassProgress {
+	p := funcapi.PassProgress{
 		Over: r.Over, Scheduled: r.Scheduled, Started: time.Unix(0, r.Started), Walking: !r.Walked,
 		Total: max(r.Total, r.Reached), Done: r.Reached - min(r.Reached, waiting),
 	}
@@ -94,7 +79,7 @@ func (r *record) progress(waiting uint64) Progress {
 }
 
 // estimate sets Left.
-func (p *Progress) estimate(now time.Time) {
+func estimate(p *funcapi.PassProgress, now time.Time) {
 	if elapsed := now.Sub(p.Started); p.Done > 0 && elapsed > 0 {
 		p.Left = elapsed.Seconds() / float64(p.Done) * float64(p.Total-p.Done)
 	}

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/run/chain"
+	"github.com/wakefs/wakefs/fs/funcapi/chain"
 )
 
 // Supersedes reports whether an invocation can stand for an earlier arrival of its path. One that

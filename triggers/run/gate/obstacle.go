@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 )
 
 // An Obstacle is a file that is not whole: it is missing, has a writer, or is unfinished.

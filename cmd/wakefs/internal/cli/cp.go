@@ -21,8 +21,8 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/transfer"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // inside is the prefix of paths in wakefs.
@@ -237,7 +237,7 @@ func (c *copyJob) fail(path string, err error) {
 
 // warn prints a message that does not fail the copy.
 func (c *copyJob) warn(text string) {
-	fmt.Fprintf(c.errs, "\r%s\n", calllog.AppendPrintable(nil, []byte(text)))
+	fmt.Fprintf(c.errs, "\r%s\n", funcapi.AppendPrintable(nil, []byte(text)))
 }
 
 // put copies local trees into the file system.

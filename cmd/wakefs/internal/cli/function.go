@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -462,7 +462,7 @@ func reportRollback(cmd *cobra.Command, name, version string) {
 	q := admin.FunctionRequest{Trigger: name, Version: version, Brief: true}
 	d, err := call(cmd.Context(), admin.ShowFunction, q)
 	printLive(cmd.OutOrStdout(), &admin.Installed{
-		Plan: install.Plan{Name: name, Version: version}, Disabled: d.State == admin.StateDisabled,
+		Plan: funcapi.Plan{Name: name, Version: version}, Disabled: d.State == admin.StateDisabled,
 	})
 	known := func(v admin.Version) bool { return v.Version == version && v.SavedBy != nil }
 	if err != nil || !slices.ContainsFunc(d.Versions, known) {

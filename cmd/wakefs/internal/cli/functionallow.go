@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/install"
 )
 
 type allowCommand struct {
@@ -126,9 +126,9 @@ func printGrantPlan(out io.Writer, plan *admin.GrantPlan) {
 	f := &plan.Function
 	if len(plan.Impossible) > 0 {
 		fmt.Fprintf(out, "%s asks for what this node cannot provide:\n", readable(f.Name))
-		var lines []install.Line
+		var lines []funcapi.ReviewLine
 		for _, g := range plan.Impossible {
-			lines = append(lines, rightLine(g.Right), install.Line{Text: g.Problem})
+			lines = append(lines, rightLine(g.Right), funcapi.ReviewLine{Text: g.Problem})
 		}
 		printLines(out, lines)
 	}
@@ -167,15 +167,15 @@ func printOtherNodes(out io.Writer, nodes []string) {
 }
 
 func printRights(out io.Writer, rights []admin.Right) {
-	var lines []install.Line
+	var lines []funcapi.ReviewLine
 	for _, r := range rights {
 		lines = append(lines, rightLine(r))
 	}
 	printLines(out, lines)
 }
 
-func rightLine(r admin.Right) install.Line {
-	line := install.Line{What: string(r.Kind), Text: r.Value}
+func rightLine(r admin.Right) funcapi.ReviewLine {
+	line := funcapi.ReviewLine{What: string(r.Kind), Text: r.Value}
 	switch {
 	case r.Kind == admin.GrantRunFiles:
 		line.Text = "compiled functions, and programs and images that are kept in wakefs"
@@ -197,7 +197,7 @@ func revokeGrants(cmd *cobra.Command, name string) error {
 	fmt.Fprintf(out, "Revoked for %s on this node:\n", readable(name))
 	printRights(out, revoked.Removed)
 
-	var kept []install.Line
+	var kept []funcapi.ReviewLine
 	for _, g := range revoked.Kept {
 		line := rightLine(g.Right)
 		if g.Function == "" {

@@ -9,19 +9,20 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/install"
 )
 
 // An application is one run of `wakefs function apply`.
 type application struct {
-	template                     install.Request // has the flags that all functions share
+	template                     funcapi.InstallRequest // has the flags that all functions share
 	owner                        string
 	prune, yes, dryRun, exitCode bool
 
-	changes []install.Request // with the tokens of their plans
-	plans   []admin.Installed // of the changes
-	same    int               // functions that are as in the folder
+	changes []funcapi.InstallRequest // with the tokens of their plans
+	plans   []admin.Installed        // of the changes
+	same    int                      // functions that are as in the folder
 	pruned  []admin.Function
 
 	architectures []string
@@ -29,7 +30,7 @@ type application struct {
 }
 
 func newTriggerApply() *cobra.Command {
-	o := application{template: install.Request{Action: install.Apply, DryRun: true}}
+	o := application{template: funcapi.InstallRequest{Action: funcapi.Apply, DryRun: true}}
 	cmd := &cobra.Command{
 		Use: "apply DIR", Short: "Make the functions in a local folder live, with their values",
 		Long: `Compare the functions in a folder with the live ones, show the differences, and after your consent
@@ -99,7 +100,7 @@ func (o *application) run(cmd *cobra.Command, dir string) error {
 // plan asks the node what each function would change, which also checks those that differ.
 func (o *application) plan(cmd *cobra.Command, functions []localFunction) error {
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
-	var requests []install.Request
+	var requests []funcapi.InstallRequest
 	var checked []admin.Checked
 	names := make(map[string]bool)
 	for _, f := range functions {

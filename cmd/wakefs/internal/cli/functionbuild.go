@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/trial"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/build"
-	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -123,7 +123,7 @@ func buildID(name string, files map[string]string) string {
 }
 
 // stage sends the build of a request to the leader, if it has one that will be written.
-func (l localBuilds) stage(ctx context.Context, q *install.Request) error {
+func (l localBuilds) stage(ctx context.Context, q *funcapi.InstallRequest) error {
 	r := l.of(q.Name, q.Files)
 	if r == nil || q.DryRun {
 		return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/source"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/build"
 	"github.com/wakefs/wakefs/triggers/install"
@@ -55,7 +56,7 @@ type localFunction struct {
 	name   string
 	script string // its path
 	files  map[string]string
-	lock   *install.Lock // if it was installed there
+	lock   *funcapi.Lock // if it was installed there
 	err    error         // why it cannot be read
 
 	private bool // see source.IsPrivate
@@ -164,9 +165,9 @@ func checkLocal(ctx context.Context, functions []localFunction, builds localBuil
 // checked returns the result for an error of the function, with the paths of this machine.
 func (f *localFunction) checked(err error) admin.Checked {
 	c := admin.Checked{Name: f.name, Script: f.script}
-	var list script.Errors
+	var list funcapi.ScriptErrors
 	if err != nil && !errors.As(err, &list) {
-		list = script.Errors{{Msg: err.Error()}}
+		list = funcapi.ScriptErrors{{Msg: err.Error()}}
 	}
 	for _, e := range list {
 		file := f.script
@@ -186,7 +187,7 @@ func printChecked(out io.Writer, results []admin.Checked, sayOK bool) error {
 	for _, c := range results {
 		failed += min(len(c.Errors), 1)
 		for _, e := range c.Errors {
-			fmt.Fprintln(out, script.Error{File: readable(e.File), Line: e.Line, Col: e.Column, Msg: e.Message})
+			fmt.Fprintln(out, funcapi.ScriptError{File: readable(e.File), Line: e.Line, Col: e.Column, Msg: e.Message})
 		}
 	}
 	if failed > 0 {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // A function with only a schedule, such as fetch, gets no files, and so leaves no records. Its own
@@ -39,7 +39,7 @@ func listScheduledWork(ctx context.Context, out io.Writer, function string, isQu
 	var lastRun time.Time
 	var lines []string
 	err = stream(ctx, admin.ReadLogs, admin.LogsRequest{Trigger: function}, func(e admin.Entry) error {
-		if e.Result != calllog.ResultDone { // its changes were discarded
+		if e.Result != funcapi.ResultDone { // its changes were discarded
 			return nil
 		}
 		if !e.Again {

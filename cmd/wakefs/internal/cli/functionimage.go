@@ -14,9 +14,8 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/wrap"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/dispatch"
-	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -118,8 +117,8 @@ func awaitImage(ctx context.Context, out io.Writer, name string) (canRun bool, e
 		}
 
 		nodes := d.ImageOnNodes
-		canRun = len(nodes) == 0 || slices.ContainsFunc(nodes, func(i dispatch.ImageOnNode) bool { return i.Ready })
-		unpacking := slices.IndexFunc(nodes, dispatch.ImageOnNode.IsUnpacking)
+		canRun = len(nodes) == 0 || slices.ContainsFunc(nodes, func(i funcapi.ImageOnNode) bool { return i.Ready })
+		unpacking := slices.IndexFunc(nodes, funcapi.ImageOnNode.IsUnpacking)
 		if canRun || unpacking < 0 {
 			shown.clear()
 			printImageOnNodes(out, nodes)
@@ -142,12 +141,12 @@ func requireImage(ctx context.Context, out io.Writer, name string) error {
 	return err
 }
 
-func hasImage(q *install.Request) bool {
+func hasImage(q *funcapi.InstallRequest) bool {
 	spec, _ := script.Parse(q.Name, q.Files) // it may lack the values of its parameters
 	return spec != nil && spec.Image != nil
 }
 
-func printImageOnNodes(out io.Writer, nodes []dispatch.ImageOnNode) {
+func printImageOnNodes(out io.Writer, nodes []funcapi.ImageOnNode) {
 	for _, i := range nodes {
 		fmt.Fprintln(out, readable(i.Text()))
 	}

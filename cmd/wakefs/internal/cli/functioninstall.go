@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/source"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/wrap"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 	"github.com/wakefs/wakefs/triggers/build"
@@ -22,7 +23,7 @@ import (
 
 // An installation has the flags of install and upgrade.
 type installation struct {
-	request install.Request
+	request funcapi.InstallRequest
 	source  source.Source
 	values  []string
 	owner   string
@@ -65,7 +66,7 @@ func refuseEmptyFlags(cmd *cobra.Command, _ []string) (err error) {
 const ownerHelp = "the user that it runs as: a name, or UID[:GID] (default: its present owner, or the node's user)"
 
 func newTriggerInstall() *cobra.Command {
-	o := installation{request: install.Request{Action: install.Install}}
+	o := installation{request: funcapi.InstallRequest{Action: funcapi.Install}}
 	cmd := &cobra.Command{
 		Use: "install SOURCE", Short: "Install a function from the library, a folder, git or a Go module",
 		Long: `Fetch a function, show what it may do, and after your consent make it live as triggers/NAME/.
@@ -96,7 +97,7 @@ replaces such a function that was copied into triggers, unless that was edited t
 }
 
 func newTriggerUpgrade() *cobra.Command {
-	o := installation{request: install.Request{Action: install.Upgrade}}
+	o := installation{request: funcapi.InstallRequest{Action: funcapi.Upgrade}}
 	cmd := &cobra.Command{
 		Use: "upgrade NAME [SOURCE]", Short: "Fetch an installed function again, and keep its values",
 		Long: `Replace an installed function with a version from the same source, or from SOURCE. Its values,
@@ -133,10 +134,10 @@ const resetHelp = "a parameter that gets its default again; repeat it"
 // recallSource takes the source of an upgrade from the function's lock.
 func (o *installation) recallSource(cmd *cobra.Command) error {
 	name := o.request.Name
-	var origin *install.Origin
+	var origin *funcapi.Origin
 	if o.into != "" {
 		if l := install.ReadLock(os.DirFS(o.into), install.ScriptPath(name)); l != nil {
-			origin = &install.Origin{Lock: *l, Trusted: true}
+			origin = &funcapi.Origin{Lock: *l, Trusted: true}
 		}
 	} else {
 		d, err := call(cmd.Context(), admin.ShowFunction, admin.FunctionRequest{Trigger: name, Brief: true})
@@ -218,7 +219,7 @@ func (o *installation) run(cmd *cobra.Command) (err error) {
 // withDiscarded adds to a refusal what --force would replace, if that would overcome it.
 // send must make a dry run.
 func (o *installation) withDiscarded(refusal error, send func() (*admin.Installed, error)) error {
-	if o.request.Action != install.Upgrade || o.request.Force {
+	if o.request.Action != funcapi.Upgrade || o.request.Force {
 		return refusal
 	}
 	o.request.Force = true
@@ -238,7 +239,7 @@ func (o *installation) withDiscarded(refusal error, send func() (*admin.Installe
 func (o *installation) upgradeIfRepeated(cmd *cobra.Command) error {
 	q := &o.request
 	isCommand := o.into == "" && o.source.IsFolder() && wrap.IsWritten(q.Name, q.Files)
-	if (!o.allow && !isCommand) || q.Action != install.Install {
+	if (!o.allow && !isCommand) || q.Action != funcapi.Install {
 		return nil
 	}
 
@@ -260,7 +261,7 @@ func (o *installation) upgradeIfRepeated(cmd *cobra.Command) error {
 			q.Name, commandLine("function", "upgrade", q.Name, q.Lock.Source, "--force", "--allow-wider", "--allow"))
 	}
 
-	q.Action, q.AllowWider = install.Upgrade, true
+	q.Action, q.AllowWider = funcapi.Upgrade, true
 	return nil
 }
 
@@ -362,7 +363,7 @@ func parseOwner(who string) (*fs.Cred, error) {
 }
 
 func newTriggerSet() *cobra.Command {
-	q := install.Request{Action: install.Set}
+	q := funcapi.InstallRequest{Action: funcapi.Set}
 	cmd := &cobra.Command{
 		Use: "set NAME [PARAMETER=VALUE…]", Short: "Change the values of a function's parameters",
 		Long: `Write values to NAME.params beside the function's script, and wait until the version that has them

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -19,7 +20,7 @@ import (
 )
 
 // installInto carries out a request in a local folder of functions, as a node does in /triggers.
-func installInto(ctx context.Context, dir string, q *install.Request, builds localBuilds) (*admin.Installed, error) {
+func installInto(ctx context.Context, dir string, q *funcapi.InstallRequest, builds localBuilds) (*admin.Installed, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return nil, fmt.Errorf("--into needs a folder that exists: %w", err)
@@ -45,7 +46,7 @@ func installInto(ctx context.Context, dir string, q *install.Request, builds loc
 	}
 	p.Same = p.Same && now.Lock != nil && *now.Lock == *p.Lock
 	p.Rights[0].Text += " if it is live there, or else the owner that it is applied with"
-	done := &admin.Installed{Plan: *p}
+	done := &admin.Installed{Plan: p.Plan}
 	if q.DryRun {
 		if now != nil {
 			done.Diff, err = admin.Diff("old", "new", now.Files, p.Files)
@@ -70,14 +71,14 @@ func installInto(ctx context.Context, dir string, q *install.Request, builds loc
 }
 
 // readInto returns the installation that a local folder has, or nil, and the paths of its files.
-func readInto(root *os.Root, q *install.Request) (*install.Present, []string, error) {
+func readInto(root *os.Root, q *funcapi.InstallRequest) (*install.Present, []string, error) {
 	main := install.ScriptPath(q.Name)
 	for dir := path.Dir(main); dir != "."; dir = path.Dir(dir) {
 		if info, err := root.Lstat(dir); err == nil && !info.IsDir() {
 			return nil, nil, fmt.Errorf("%s is a link or a file; move it away", filepath.Join(root.Name(), dir))
 		}
 	}
-	if q.Action == install.Install {
+	if q.Action == funcapi.Install {
 		for _, name := range []string{path.Dir(main), path.Dir(main) + ".go"} {
 			if _, err := root.Lstat(name); !errors.Is(err, iofs.ErrNotExist) {
 				return nil, nil, fmt.Errorf("%s exists; choose another --name, or use `wakefs function upgrade`",
@@ -107,7 +108,7 @@ func createFolder(root *os.Root, dir string, files map[string]string, private bo
 	return root.Rename(hidden, dir)
 }
 
-// permOfNew returns the mode for a function's files. For private, see install.Request.
+// permOfNew returns the mode for a function's files. For private, see funcapi.InstallRequest.
 func permOfNew(private bool) iofs.FileMode {
 	if private {
 		return 0o600

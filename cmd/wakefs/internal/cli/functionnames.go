@@ -12,8 +12,8 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/source"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/wrap"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/install"
 )
 
 // The names of the author's other files stay out of a command that leaves her hands: one that is
@@ -38,7 +38,7 @@ func (o *installation) withholdNames(cmd *cobra.Command, p *source.Package) (err
 	return err
 }
 
-func (o *application) withholdNames(cmd *cobra.Command, q *install.Request) error {
+func (o *application) withholdNames(cmd *cobra.Command, q *funcapi.InstallRequest) error {
 	if !wrap.HasPrivate(q.Files) {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (o *application) withholdNames(cmd *cobra.Command, q *install.Request) erro
 	leaves, err := isGivenAway(cmd.Context(), q.Name, q.Owner)
 	if fs.KindOf(err) == fs.KindNotFound { // only the node knows the owner that the label remembers
 		var plans []admin.Installed
-		plans, err = installAll(cmd.Context(), []install.Request{*q}, o.builds)
+		plans, err = installAll(cmd.Context(), []funcapi.InstallRequest{*q}, o.builds)
 		leaves = err == nil && plans[0].New && plans[0].Owner != uint32(os.Getuid())
 	}
 	if leaves {

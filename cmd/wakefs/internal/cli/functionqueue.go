@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 )
 
 func newTriggerWaiting() *cobra.Command {

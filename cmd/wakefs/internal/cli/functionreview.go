@@ -12,15 +12,15 @@ import (
 	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // This file has what install, upgrade, set and apply share: their call, and how they show a plan.
 
 // installAll sends requests to the node, in as few calls as their size allows.
-func installAll(ctx context.Context, requests []install.Request, builds localBuilds) (all []admin.Installed, err error) {
+func installAll(ctx context.Context, requests []funcapi.InstallRequest, builds localBuilds) (all []admin.Installed, err error) {
 	const maxBytes = script.MaxSource // before a call's last function; JSON makes some bytes six
 	for len(requests) > 0 {
 		n := 0
@@ -43,8 +43,8 @@ func installAll(ctx context.Context, requests []install.Request, builds localBui
 	return all, nil
 }
 
-func installOne(ctx context.Context, q *install.Request, builds localBuilds) (*admin.Installed, error) {
-	all, err := installAll(ctx, []install.Request{*q}, builds)
+func installOne(ctx context.Context, q *funcapi.InstallRequest, builds localBuilds) (*admin.Installed, error) {
+	all, err := installAll(ctx, []funcapi.InstallRequest{*q}, builds)
 	if err != nil {
 		return nil, err
 	}
@@ -67,12 +67,12 @@ func checkText(byName map[string]string) error {
 // printReview prints what a function will be allowed to do, and how that differs from now.
 func printReview(out io.Writer, p *admin.Installed) {
 	fmt.Fprintf(out, "%s: %s\n", p.Name, originText(p.Lock))
-	lines := []install.Line{{What: "sha256", Text: p.Lock.SHA256}}
+	lines := []funcapi.ReviewLine{{What: "sha256", Text: p.Lock.SHA256}}
 	printLines(out, slices.Concat(lines, paramLines(p.Params), p.Rights, needLines(p), changeLines(&p.Plan)))
 }
 
 // printLines prints an indented table. A text cannot begin a line of its own, or a column.
-func printLines(out io.Writer, lines []install.Line) {
+func printLines(out io.Writer, lines []funcapi.ReviewLine) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	for _, l := range lines {
 		fmt.Fprintf(w, "  %s\t%s\n", l.What, readable(l.Text))
@@ -80,7 +80,7 @@ func printLines(out io.Writer, lines []install.Line) {
 	_ = w.Flush() // the terminal
 }
 
-func paramLines(params []script.Param) (lines []install.Line) {
+func paramLines(params []funcapi.Param) (lines []funcapi.ReviewLine) {
 	for _, p := range params {
 		text := p.Name + "=" + p.Value
 		if !p.Set {
@@ -89,7 +89,7 @@ func paramLines(params []script.Param) (lines []install.Line) {
 		if p.About != "" {
 			text += "  # " + clipText(p.About, 100)
 		}
-		lines = append(lines, install.Line{What: "parameter", Text: text})
+		lines = append(lines, funcapi.ReviewLine{What: "parameter", Text: text})
 	}
 	return lines
 }
@@ -102,31 +102,31 @@ func clipText(text string, most int) string {
 	return text
 }
 
-func changeLines(p *install.Plan) (lines []install.Line) {
+func changeLines(p *funcapi.Plan) (lines []funcapi.ReviewLine) {
 	for _, l := range p.Changes {
-		lines = append(lines, install.Line{What: "changed", Text: l.What + ": " + l.Text})
+		lines = append(lines, funcapi.ReviewLine{What: "changed", Text: l.What + ": " + l.Text})
 	}
 	for _, l := range p.Wider {
-		lines = append(lines, install.Line{What: "WIDER", Text: l.What + " " + l.Text})
+		lines = append(lines, funcapi.ReviewLine{What: "WIDER", Text: l.What + " " + l.Text})
 	}
 	return lines
 }
 
 // needLines returns what keeps a function from doing its work.
-func needLines(p *admin.Installed) (lines []install.Line) {
+func needLines(p *admin.Installed) (lines []funcapi.ReviewLine) {
 	for _, text := range p.Needs {
-		lines = append(lines, install.Line{What: "needs", Text: text})
+		lines = append(lines, funcapi.ReviewLine{What: "needs", Text: text})
 	}
 	for _, text := range p.Warnings {
-		lines = append(lines, install.Line{What: "warning", Text: text})
+		lines = append(lines, funcapi.ReviewLine{What: "warning", Text: text})
 	}
 	for _, param := range p.Params {
 		if advice := mountpoint.PathHint(param.Value); advice != "" && param.Kind == "folder" {
-			lines = append(lines, install.Line{What: "warning", Text: param.Name + ": " + advice})
+			lines = append(lines, funcapi.ReviewLine{What: "warning", Text: param.Name + ": " + advice})
 		}
 	}
 	if p.Stranded > 0 {
-		lines = append(lines, install.Line{What: "warning", Text: "waiting events about files outside its new folders or globs, " +
+		lines = append(lines, funcapi.ReviewLine{What: "warning", Text: "waiting events about files outside its new folders or globs, " +
 			fmt.Sprintf("which it will not handle: %d", p.Stranded)})
 	}
 	return lines
@@ -141,7 +141,7 @@ func printLive(out io.Writer, p *admin.Installed) {
 }
 
 // originText says where a function's files came from.
-func originText(l *install.Lock) string {
+func originText(l *funcapi.Lock) string {
 	var parts []string
 	if l.Source != "" {
 		parts = append(parts, strings.TrimSpace("from "+l.Source+" "+l.Ref))

@@ -24,7 +24,7 @@ type folderSwap struct {
 	files map[string]string // the new ones, by path
 	force bool              // they may replace files that are not in old
 
-	private bool // see install.Request
+	private bool // see funcapi.InstallRequest
 }
 
 func (s *folderSwap) dir() string { return path.Dir(s.old[0]) }

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/wakefs/wakefs/triggers/install"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 func TestUpgradeIntoIsOneStep(t *testing.T) {
@@ -19,12 +19,12 @@ func TestUpgradeIntoIsOneStep(t *testing.T) {
 	}
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, "f", name) }
-	run := func(action install.Action, globs, text string) error {
+	run := func(action funcapi.Action, globs, text string) error {
 		main := "//wake:on arrive /in/*\n//wake:files " + globs + "\npackage main\n\n" +
 			"import \"github.com/wakefs/wakefs/triggers/wake\"\n\n" +
 			"func Handle(c *wake.Context, e wake.Event) error { return nil }\n"
 		files := map[string]string{"f.go": main, "parts/a": text}
-		_, err := installInto(t.Context(), dir, &install.Request{Action: action, Name: "f", Files: files}, nil)
+		_, err := installInto(t.Context(), dir, &funcapi.InstallRequest{Action: action, Name: "f", Files: files}, nil)
 		return err
 	}
 	want := func(name, want string) {
@@ -33,7 +33,7 @@ func TestUpgradeIntoIsOneStep(t *testing.T) {
 			t.Errorf("%s has %q, %v; want %q", name, got, err, want)
 		}
 	}
-	must(run(install.Install, "parts/a", "old"))
+	must(run(funcapi.Install, "parts/a", "old"))
 	must(errors.Join(os.WriteFile(at("parts/notes"), []byte("mine"), 0o600), os.Chmod(at(""), 0o750)))
 	owner := os.Getuid()
 	if owner == 0 {
@@ -41,7 +41,7 @@ func TestUpgradeIntoIsOneStep(t *testing.T) {
 		must(errors.Join(os.Chown(at(""), owner, owner), os.Chown(at("f.go"), owner, owner)))
 	}
 
-	if run(install.Upgrade, "parts/*", "new") == nil {
+	if run(funcapi.Upgrade, "parts/*", "new") == nil {
 		t.Error("the notes have become part of the function")
 	}
 	want("parts/a", "old")
@@ -49,7 +49,7 @@ func TestUpgradeIntoIsOneStep(t *testing.T) {
 	former, err := os.OpenRoot(at("")) // as a node that is reading the function
 	must(err)
 	defer former.Close()
-	must(run(install.Upgrade, "parts/a", "new"))
+	must(run(funcapi.Upgrade, "parts/a", "new"))
 	if text, _ := former.ReadFile("parts/a"); string(text) == "new" {
 		t.Error("a reader of the old version gets a file of the new one")
 	}

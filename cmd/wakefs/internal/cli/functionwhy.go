@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -280,8 +280,8 @@ func (i *inquiry) rulesOf(f *admin.Function) (rules []*script.Rule, texts []stri
 
 // releasedStates maps the states of files to the values of outcome.State.
 var releasedStates = map[fs.FileState]string{
-	fs.FileWaiting: "waiting", fs.FileDone: calllog.ResultDone, fs.FileRejected: calllog.ResultDone,
-	fs.FileFailed: calllog.ResultDead, fs.FileSkipped: "none", fs.FileMissing: "none", fs.FileUnknown: "none",
+	fs.FileWaiting: "waiting", fs.FileDone: funcapi.ResultDone, fs.FileRejected: funcapi.ResultDone,
+	fs.FileFailed: funcapi.ResultDead, fs.FileSkipped: "none", fs.FileMissing: "none", fs.FileUnknown: "none",
 }
 
 // causesOfDrops are those of an arrival that was dropped.
@@ -318,9 +318,9 @@ func (i *inquiry) recordedOutcome(f *admin.Function, o *admin.Outcome) outcome {
 	case o.Running:
 		out.State = "running"
 	case (o.Cause == fs.CauseUndone || o.Cause == fs.CauseDismissed || o.Late != "") && o.Invocation != 0:
-		out.State = calllog.ResultDone
+		out.State = funcapi.ResultDone
 	case slices.Contains(causesOfDrops, o.Cause):
-		out.State = calllog.ResultDropped
+		out.State = funcapi.ResultDropped
 	}
 
 	var parts []string
@@ -410,7 +410,7 @@ func pastOutcome(f *admin.Function, t *admin.Trace) (out outcome, ok bool) {
 	var detail string
 	switch {
 	case t.Dead != nil && !logKnowsMore(t.Last, uint64(t.Dead.ID)):
-		out = outcome{State: calllog.ResultDead, Invocation: uint64(t.Dead.ID)}
+		out = outcome{State: funcapi.ResultDead, Invocation: uint64(t.Dead.ID)}
 		at, detail = time.Unix(0, t.Dead.Event.Time), t.Dead.Error
 	case t.Last != nil:
 		out = outcome{State: t.Last.Result, Invocation: t.Last.Invocation}
@@ -421,7 +421,7 @@ func pastOutcome(f *admin.Function, t *admin.Trace) (out outcome, ok bool) {
 			out.FileState, detail = fs.FileUnknown, "a step has committed, and the log has no later one"
 		}
 	case t.Recorded != nil:
-		out = outcome{State: calllog.ResultDone, Invocation: t.Recorded.Invocation}
+		out = outcome{State: funcapi.ResultDone, Invocation: t.Recorded.Invocation}
 		at = t.Recorded.Time
 		if t.Recorded.Undone {
 			out.FileState, detail = fs.FileSkipped, causeTexts[fs.CauseUndone]
@@ -442,8 +442,8 @@ func pastOutcome(f *admin.Function, t *admin.Trace) (out outcome, ok bool) {
 
 // logKnowsMore reports whether an entry, which may be nil, is of a later event than a dead letter,
 // or of its last attempt.
-func logKnowsMore(e *calllog.Entry, letter uint64) bool {
-	return e != nil && (e.Invocation > letter || e.Invocation == letter && e.Result == calllog.ResultDead)
+func logKnowsMore(e *funcapi.Entry, letter uint64) bool {
+	return e != nil && (e.Invocation > letter || e.Invocation == letter && e.Result == funcapi.ResultDead)
 }
 
 // reachText says how far back an incomplete log reaches.

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // This file has the commands that show provenance: what made a file, and what a call changed.
@@ -128,7 +128,7 @@ func showInvocation(ctx context.Context, out io.Writer, id uint64, asJSON bool) 
 	found, pending := false, len(c.Changes) > 0
 	err = stream(ctx, admin.ReadLogs, admin.LogsRequest{Invocation: id}, func(e admin.Entry) error {
 		found = true
-		if e.Result == calllog.ResultDone && len(c.Changes) > 0 {
+		if e.Result == funcapi.ResultDone && len(c.Changes) > 0 {
 			e.CallChanges, pending = &c, false
 		}
 		return printEntry(out, &e, asJSON, true)
@@ -139,7 +139,7 @@ func showInvocation(ctx context.Context, out io.Writer, id uint64, asJSON bool) 
 	case pending && asJSON:
 		e := admin.Entry{CallChanges: &c}
 		e.Invocation = id
-		e.Result = calllog.ResultDone
+		e.Result = funcapi.ResultDone
 		return printEntry(out, &e, true, true)
 	case pending:
 		fmt.Fprintf(out, "#%d is done; the log no longer has its last attempt\n", id)

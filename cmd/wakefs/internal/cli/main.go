@@ -44,7 +44,7 @@ func Main() {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	}
 	ctx, stop := signalContext(ends)
-	do := run
+	do := exitCodeOf
 	if isMountHelper(os.Args[0]) {
 		do = mountHelper
 	}

@@ -13,20 +13,20 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // This file has the output helpers that commands share.
 
 // A printableWriter keeps users' file names and output from controlling the terminal; see
-// calllog.AppendPrintable. It calls the function for the destination of each write.
+// funcapi.AppendPrintable. It calls the function for the destination of each write.
 type printableWriter func() io.Writer
 
 func printable(w io.Writer) io.Writer { return printableWriter(func() io.Writer { return w }) }
 
 func (to printableWriter) Write(p []byte) (int, error) {
-	if _, err := to().Write(calllog.AppendPrintable(nil, p)); err != nil {
+	if _, err := to().Write(funcapi.AppendPrintable(nil, p)); err != nil {
 		return 0, err
 	}
 	return len(p), nil

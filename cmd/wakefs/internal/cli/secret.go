@@ -10,8 +10,8 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -72,7 +72,7 @@ func newSecretAdd() *cobra.Command {
 	return cmd
 }
 
-func printSecrets(out io.Writer, list []run.SecretInfo) error {
+func printSecrets(out io.Writer, list []funcapi.SecretInfo) error {
 	if len(list) == 0 {
 		fmt.Fprintln(out, "No secrets.")
 		return nil

@@ -15,12 +15,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 func newWatch() *cobra.Command {
-	w := watcher{q: watch.WatchRequest{}}
+	w := watcher{q: funcapi.WatchRequest{}}
 	var forget, list bool
 	cmd := &cobra.Command{
 		Use: "watch [GLOB… | '!GLOB'…]", Short: "Print file events as they happen",

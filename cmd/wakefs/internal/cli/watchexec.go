@@ -13,7 +13,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/watch"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // This file runs the command of --exec, and decides what its end means for the event.
@@ -42,7 +42,7 @@ func (e commandError) isStop() bool {
 var errHoldLost = errors.New("the watch was released or removed")
 
 // exec makes one attempt at an event that came with a. It returns 1 if the event has ended.
-func (w *watcher) exec(ctx context.Context, e *watch.WatchEvent, a *watchAnswer) (ended int, err error) {
+func (w *watcher) exec(ctx context.Context, e *funcapi.WatchEvent, a *watchAnswer) (ended int, err error) {
 	if err := w.checkMount(ctx, a.mount); err != nil {
 		return 0, err
 	}
@@ -78,7 +78,7 @@ func (w *watcher) exec(ctx context.Context, e *watch.WatchEvent, a *watchAnswer)
 }
 
 // useAttempt counts a failure, and gives up on the event or pauses before the next attempt.
-func (w *watcher) useAttempt(ctx context.Context, e *watch.WatchEvent, a *watchAnswer, failure error) (ended int, err error) {
+func (w *watcher) useAttempt(ctx context.Context, e *funcapi.WatchEvent, a *watchAnswer, failure error) (ended int, err error) {
 	if w.attempts == 0 {
 		next := "with --name the next watch would begin with this event"
 		if w.q.Keep {
@@ -89,7 +89,7 @@ func (w *watcher) useAttempt(ctx context.Context, e *watch.WatchEvent, a *watchA
 	}
 
 	isCounted := a.Leadership != "" // by the leader
-	f := watch.Failure{ID: e.ID, Attempt: e.Attempts, Error: errors.Unwrap(failure).Error()}
+	f := funcapi.WatchFailure{ID: e.ID, Attempt: e.Attempts, Error: errors.Unwrap(failure).Error()}
 	if !isCounted && w.last.ID == e.ID {
 		f.Attempt = w.last.Attempt + 1
 	}
@@ -153,7 +153,7 @@ func (w *watcher) attend(ctx context.Context, a *watchAnswer, run func(context.C
 
 // runCommand runs the command once. For a durable watch, it returns only when all its processes
 // have ended, except for the daemons of a command that has succeeded.
-func (w *watcher) runCommand(ctx context.Context, e *watch.WatchEvent, mount string) (err error) {
+func (w *watcher) runCommand(ctx context.Context, e *funcapi.WatchEvent, mount string) (err error) {
 	vars := []string{
 		"WAKEFS_EVENT=" + e.Type, "WAKEFS_PATH=" + e.Path, "WAKEFS_OLD_PATH=" + e.OldPath, fmt.Sprint("WAKEFS_SIZE=", e.Size),
 	}
@@ -199,7 +199,7 @@ func (w *watcher) runCommand(ctx context.Context, e *watch.WatchEvent, mount str
 // backgroundNotice is how long a watch waits for background processes before it says so.
 const backgroundNotice = 5 * time.Second
 
-func (w *watcher) awaitBackground(ctx context.Context, e *watch.WatchEvent) error {
+func (w *watcher) awaitBackground(ctx context.Context, e *funcapi.WatchEvent) error {
 	notice := time.AfterFunc(backgroundNotice, func() {
 		w.say("the command for %s has exited, and the watch waits for its background processes; "+
 			"start those that should stay with setsid", readable(e.Path))

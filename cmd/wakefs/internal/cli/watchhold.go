@@ -13,8 +13,8 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/holder"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 // A durable watch has one holder, and the cluster waits for as long as it takes to hear that the
@@ -25,7 +25,7 @@ import (
 // A hold is this process's claim to a durable watch.
 type hold struct {
 	proof     holder.Proof
-	client    watch.Holder
+	client    funcapi.WatchHolder
 	isClaimed bool   // the cluster may name this client as the holder
 	isUnsure  bool   // a claim has had no response, and may yet take effect
 	behind    string // the ID of the holder for which it stands by
@@ -47,7 +47,7 @@ func (w *watcher) runDurable(ctx context.Context) error {
 
 	host, _ := os.Hostname() // it only helps a person
 	w.hold.proof = holder.Proof{Dir: dir, ID: os.Getenv(holder.Variable)}
-	w.hold.client = watch.Holder{ID: w.hold.proof.ID, Host: host, PID: os.Getppid()}
+	w.hold.client = funcapi.WatchHolder{ID: w.hold.proof.ID, Host: host, PID: os.Getppid()}
 	return w.run(ctx)
 }
 
@@ -143,11 +143,11 @@ func environWith(set ...string) []string {
 // every call that it does not know.
 func lacksHolds(err error) bool { return unknownCall(err) || fs.KindOf(err) == fs.KindPermission }
 
-func (w *watcher) sendAsHolder(ctx context.Context, q watch.WatchRequest) (watchAnswer, error) {
+func (w *watcher) sendAsHolder(ctx context.Context, q funcapi.WatchRequest) (watchAnswer, error) {
 	got, err := callFor(ctx, w, admin.HoldWatch,
-		watch.HoldRequest{WatchRequest: q, Client: w.hold.client, Failed: w.failed})
+		funcapi.WatchHoldRequest{WatchRequest: q, Client: w.hold.client, Failed: w.failed})
 	if !lacksHolds(err) {
-		return watchAnswer{got.Hold, w.localMount(string(got.Mount))}, err
+		return watchAnswer{got.WatchHold, w.localMount(string(got.Mount))}, err
 	}
 	if w.hold.behind != "" && unknownCall(err) {
 		return watchAnswer{}, &exitError{exitNoNode, errors.New("no leader can say whether the other watch has ended")}
@@ -166,7 +166,7 @@ func (w *watcher) sendAsHolder(ctx context.Context, q watch.WatchRequest) (watch
 }
 
 // standBy takes the hold if it is free or its holder has ended. Otherwise it pauses.
-func (w *watcher) standBy(ctx context.Context, other watch.Holder) error {
+func (w *watcher) standBy(ctx context.Context, other funcapi.WatchHolder) error {
 	proof, isLocal := w.proofOf(other)
 	if other.ID == "" || (isLocal && proof.HasEnded()) {
 		return w.take(ctx, proof)
@@ -183,12 +183,12 @@ func (w *watcher) standBy(ctx context.Context, other watch.Holder) error {
 	return fs.Sleep(ctx, watchRetry)
 }
 
-func heldText(name string, h watch.Holder) string {
+func heldText(name string, h funcapi.WatchHolder) string {
 	return fmt.Sprintf("process %d on %s has held the watch %s since %s",
 		h.PID, readable(h.Host), readable(name), h.Since.Local().Format(time.DateTime))
 }
 
-func (w *watcher) proofOf(other watch.Holder) (p holder.Proof, isLocal bool) {
+func (w *watcher) proofOf(other funcapi.WatchHolder) (p holder.Proof, isLocal bool) {
 	for _, dir := range w.proofDirs() {
 		p = holder.Proof{Dir: dir, ID: other.ID}
 		if p.Exists() {
@@ -201,7 +201,7 @@ func (w *watcher) proofOf(other watch.Holder) (p holder.Proof, isLocal bool) {
 // take asks for the hold, in place of a holder that has ended, if there is one. The next response
 // shows whether another watch was quicker.
 func (w *watcher) take(ctx context.Context, ended holder.Proof) error {
-	q := watch.HoldRequest{WatchRequest: w.q, Client: w.hold.client, Take: true, Replaces: ended.ID}
+	q := funcapi.WatchHoldRequest{WatchRequest: w.q, Client: w.hold.client, Take: true, Replaces: ended.ID}
 	q.Busy = true
 
 	w.hold.isClaimed = true
@@ -225,7 +225,7 @@ func (w *watcher) take(ctx context.Context, ended holder.Proof) error {
 // release ends the hold, if there is one. The processes of the commands must have ended.
 func (w *watcher) release(ctx context.Context) {
 	if w.hold.isClaimed {
-		q := watch.ReleaseRequest{Name: w.q.Name, Holder: w.hold.proof.ID}
+		q := funcapi.WatchReleaseRequest{Name: w.q.Name, Holder: w.hold.proof.ID}
 		if _, err := callFor(ctx, w, admin.ReleaseWatch, q); err != nil {
 			w.say("cannot report that the watch has ended: %v. The next one on this machine takes over by itself; "+
 				"for one elsewhere, run `%s`.", err, w.commandLine("release"))

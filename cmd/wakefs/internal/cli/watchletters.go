@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 // This file has the subcommands of watch for what needs a person: dead letters and lost holders.
@@ -20,7 +20,7 @@ import (
 func aboutWatch(cmd *cobra.Command, run func(w *watcher, more []string) error) *cobra.Command {
 	var w watcher
 	cmd.RunE = func(cmd *cobra.Command, a []string) error {
-		w.q = watch.WatchRequest{Name: a[0], Keep: true}
+		w.q = funcapi.WatchRequest{Name: a[0], Keep: true}
 		w.out = printable(cmd.OutOrStdout())
 		w.errs = cmd.ErrOrStderr()
 
@@ -92,7 +92,7 @@ func newWatchDrop() *cobra.Command {
 func requeueLetters(cmd *cobra.Command, drop bool, say string) *cobra.Command {
 	cmd.Args = args(cobra.MinimumNArgs(1))
 	return aboutWatch(cmd, func(w *watcher, events []string) error {
-		q := watch.RequeueRequest{Name: w.q.Name, Drop: drop}
+		q := funcapi.WatchRequeueRequest{Name: w.q.Name, Drop: drop}
 		for _, word := range events {
 			id, err := strconv.ParseUint(strings.TrimPrefix(word, "#"), 10, 64)
 			if err != nil {
@@ -122,7 +122,7 @@ until it reaches the cluster again.`,
 		Args: args(cobra.ExactArgs(1)),
 	}
 	return aboutWatch(cmd, func(w *watcher, _ []string) error {
-		was, err := callFor(cmd.Context(), w, admin.ReleaseWatch, watch.ReleaseRequest{Name: w.q.Name})
+		was, err := callFor(cmd.Context(), w, admin.ReleaseWatch, funcapi.WatchReleaseRequest{Name: w.q.Name})
 		if err != nil {
 			return err
 		}

@@ -12,13 +12,13 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/holder"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 // watcher is the client side of a watch.
 type watcher struct {
-	q        watch.WatchRequest // Done has the handled events that the leader has yet to confirm
+	q        funcapi.WatchRequest // Done has the handled events that the leader has yet to confirm
 	command  string
 	attempts int
 	count    int
@@ -31,8 +31,8 @@ type watcher struct {
 	errs     io.Writer
 
 	hold     hold
-	failed   *watch.Failure // an attempt that the leader has yet to confirm
-	last     watch.Failure  // the latest failed attempt, for a leader that counts none
+	failed   *funcapi.WatchFailure // an attempt that the leader has yet to confirm
+	last     funcapi.WatchFailure  // the latest failed attempt, for a leader that counts none
 	family   *holder.Family
 	mounted  mountCheck
 	inOutage bool // it has been reported
@@ -40,7 +40,7 @@ type watcher struct {
 
 // A watchAnswer is the response to either call of a watch. Without holds, Leadership is empty.
 type watchAnswer struct {
-	watch.Hold
+	funcapi.WatchHold
 	mount string // local
 }
 
@@ -74,7 +74,7 @@ func (w *watcher) localMount(ofNode string) string {
 }
 
 // poll is the request of an ephemeral watch, and of any to a node of release 0.8.0.
-func (w *watcher) poll(ctx context.Context, q watch.WatchRequest) (a watchAnswer, err error) {
+func (w *watcher) poll(ctx context.Context, q funcapi.WatchRequest) (a watchAnswer, err error) {
 	got, err := callFor(ctx, w, admin.PollWatch, q)
 	a.Events = got.Events
 	a.mount = w.localMount(cmp.Or(string(got.RawMount), got.Mount))
@@ -205,7 +205,7 @@ func (w *watcher) say(format string, a ...any) {
 	fmt.Fprintf(printable(w.errs), "wakefs: "+format+"\n", a...)
 }
 
-func (w *watcher) print(e *watch.WatchEvent) error {
+func (w *watcher) print(e *funcapi.WatchEvent) error {
 	switch {
 	case w.json:
 		return json.NewEncoder(printable(w.out)).Encode(e)
@@ -218,7 +218,7 @@ func (w *watcher) print(e *watch.WatchEvent) error {
 }
 
 func (w *watcher) forget(ctx context.Context) error {
-	_, err := w.poll(ctx, watch.WatchRequest{Name: w.q.Name, Keep: w.q.Keep, Forget: true})
+	_, err := w.poll(ctx, funcapi.WatchRequest{Name: w.q.Name, Keep: w.q.Keep, Forget: true})
 	return err
 }
 

@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/mount/s3"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
-	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -29,7 +29,7 @@ func access(r *request) (reply, error) {
 	return &page{template: "access", Title: "Access", Section: "access", Data: struct {
 		Keys    part[admin.S3Key]
 		Tokens  part[trust.Member]
-		Secrets part[run.SecretInfo]
+		Secrets part[funcapi.SecretInfo]
 		UID     uint32
 	}{
 		paginate(r, "keys", keys, accessPage), paginate(r, "tokens", tokens, accessPage),
@@ -157,7 +157,7 @@ func setSecret(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.field("replace") == "" && slices.ContainsFunc(list, func(s run.SecretInfo) bool { return s.Name == q.Name }) {
+	if r.field("replace") == "" && slices.ContainsFunc(list, func(s funcapi.SecretInfo) bool { return s.Name == q.Name }) {
 		return nil, invalid("the secret %s has a value; choose to replace it, which loses that value", q.Name)
 	}
 	if _, err = call(r, admin.AddSecret, q); fs.KindOf(err) == fs.KindOther {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/wording"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -16,7 +17,7 @@ import (
 // A change is the installation of a function, its upgrade, or new values for it. Each goes from the
 // form of the parameters through a review.
 type change struct {
-	install.Request
+	funcapi.InstallRequest
 	Inputs      []*input
 	NameProblem error
 	Problem     error // of no single field
@@ -42,7 +43,7 @@ func (c *change) submit(r *request, prepare func() error) (reply, error) {
 	if r.field("do") == "back" {
 		return c.form, nil
 	}
-	addValues(&c.Request, c.Inputs)
+	addValues(&c.InstallRequest, c.Inputs)
 	c.DryRun = true
 	c.Problem = r.reworded(c.send(r))
 	if c.Problem != nil {
@@ -70,13 +71,13 @@ func (c *change) submit(r *request, prepare func() error) (reply, error) {
 	if err := c.send(r); err != nil {
 		return nil, err
 	}
-	verb := map[install.Action]string{install.Install: "Installed", install.Upgrade: "Upgraded", install.Set: "Saved"}[c.Action]
+	verb := map[funcapi.Action]string{funcapi.Install: "Installed", funcapi.Upgrade: "Upgraded", funcapi.Set: "Saved"}[c.Action]
 	return done(functionURL(c.Name), verb+" as version "+short(c.Plan.Version)+".", c.Command()), nil
 }
 
 // send has the leader plan or make the change, with the user's permissions.
 func (c *change) send(r *request) error {
-	q := admin.InstallRequest{As: r.user.files.Cred, Functions: []install.Request{c.Request}}
+	q := admin.InstallRequest{As: r.user.files.Cred, Functions: []funcapi.InstallRequest{c.InstallRequest}}
 	all, err := call(r, admin.InstallFunctions, q)
 	if err != nil {
 		return err
@@ -99,7 +100,7 @@ func (c *change) refuse(problem error) *page {
 }
 
 func (c *change) review(status int) *page {
-	if c.Action == install.Upgrade {
+	if c.Action == funcapi.Upgrade {
 		c.Diff = diffOf(c.Plan.Diff)
 	}
 	return &page{template: "review", Title: "Review " + c.Name, Section: c.form.Section, status: status, Data: c}
@@ -108,11 +109,11 @@ func (c *change) review(status int) *page {
 // Command returns the command that makes the same change.
 func (c *change) Command() string {
 	args := []string{"function", string(c.Action), c.Name}
-	if c.Action == install.Install {
+	if c.Action == funcapi.Install {
 		args = []string{"function", "install", c.Lock.Source, "--name", c.Name}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Values)) {
-		if c.Action != install.Set {
+		if c.Action != funcapi.Set {
 			args = append(args, "--set")
 		}
 		args = append(args, name+"="+c.Values[name])
@@ -124,8 +125,8 @@ func (c *change) Command() string {
 }
 
 // newChange returns a change of a function that exists.
-func (r *request) newChange(action install.Action, name string, params []script.Param) *change {
-	c := &change{Request: install.Request{Action: action, Name: name}, Inputs: r.inputs(params), Back: functionURL(name)}
+func (r *request) newChange(action funcapi.Action, name string, params []funcapi.Param) *change {
+	c := &change{InstallRequest: funcapi.InstallRequest{Action: action, Name: name}, Inputs: r.inputs(params), Back: functionURL(name)}
 	c.form = &page{template: "values", Title: "Parameters of " + name, Section: "functions", Data: c}
 	return c
 }
@@ -154,7 +155,7 @@ func changeValues(r *request) (reply, error) {
 	if err != nil {
 		return nil, invalid("correct the script first: %v", err)
 	}
-	c := r.newChange(install.Set, f.Name, params)
+	c := r.newChange(funcapi.Set, f.Name, params)
 	if r.Method != http.MethodPost {
 		return c.form, nil
 	}
@@ -194,7 +195,7 @@ func upgrade(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := r.newChange(install.Upgrade, f.Name, params)
-	c.Files, c.Lock = files, install.Lock{Source: s.Name}
+	c := r.newChange(funcapi.Upgrade, f.Name, params)
+	c.Files, c.Lock = files, funcapi.Lock{Source: s.Name}
 	return c.submit(r, nil)
 }

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/examples"
-	"github.com/wakefs/wakefs/triggers/install"
 )
 
 // TestChanges installs, configures, upgrades and edits functions as a user with a key.
@@ -133,11 +133,11 @@ func upgrading(w *world, v *visitor) {
 	const at = "/functions/tables/upgrade"
 	t, sample := w.t, examples.Library()[1]
 	old := strings.Replace(string(sample.Source), "{csv,CSV,xlsx,XLSX}", "csv", 1)
-	q := install.Request{
-		Action: install.Install, Name: "tables", Files: map[string]string{"tables.go": old},
-		Lock: install.Lock{Source: sample.Name}, Values: map[string]string{"In": "/home/tables"},
+	q := funcapi.InstallRequest{
+		Action: funcapi.Install, Name: "tables", Files: map[string]string{"tables.go": old},
+		Lock: funcapi.Lock{Source: sample.Name}, Values: map[string]string{"In": "/home/tables"},
 	}
-	ask[[]admin.Installed](w, "trigger.install", admin.InstallRequest{As: *cred(ada), Functions: []install.Request{q}})
+	ask[[]admin.Installed](w, "trigger.install", admin.InstallRequest{As: *cred(ada), Functions: []funcapi.InstallRequest{q}})
 	v.get("/functions/tables").want(t, 200, "another version of csv2json")
 	review := v.post(at, "").want(t, 200, "Wider than before").want(t, 200, `class="added"`)
 	v.post(at, review.agreed()).want(t, 400, "you have not agreed")
@@ -203,12 +203,12 @@ func Handle(c *wake.Context, e wake.Event) error {
 // largeVersions checks that the pages of a function with many files stay light.
 func largeVersions(w *world, v *visitor) {
 	files := map[string]string{"large.go": "//wake:files data/*\n" + copier("/home/large/*", "/home/out", "")}
-	for _, action := range []install.Action{install.Install, install.Upgrade} {
+	for _, action := range []funcapi.Action{funcapi.Install, funcapi.Upgrade} {
 		for i := range 150 {
 			files[fmt.Sprint("data/", i)] = strings.Repeat(string(action)+"\n", 300)
 		}
-		q := install.Request{Action: action, Name: "large", Files: files}
-		ask[[]admin.Installed](w, "trigger.install", admin.InstallRequest{As: *cred(ada), Functions: []install.Request{q}})
+		q := funcapi.InstallRequest{Action: action, Name: "large", Files: files}
+		ask[[]admin.Installed](w, "trigger.install", admin.InstallRequest{As: *cred(ada), Functions: []funcapi.InstallRequest{q}})
 	}
 	for target, text := range map[string]string{"source": "more lines", "source?file=data/99": "upgrade", "edit": ">data/1<"} {
 		if r := v.get("/functions/large/"+target).want(w.t, 200, text); len(r.text) > 100_000 {

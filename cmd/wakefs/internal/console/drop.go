@@ -16,8 +16,8 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/userfs"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // The handlers of this file serve the holders of upload links. They must not learn a name, so each
@@ -102,7 +102,7 @@ func (r *request) tellSender(status int, text string) {
 	r.w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	r.w.WriteHeader(status)
 	if text != "" {
-		_, _ = r.w.Write(calllog.AppendPrintable(nil, []byte(text+"\n"))) // the sender may have left
+		_, _ = r.w.Write(funcapi.AppendPrintable(nil, []byte(text+"\n"))) // the sender may have left
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/userfs"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/examples"
 	"github.com/wakefs/wakefs/triggers/install"
@@ -70,7 +70,7 @@ type draft struct {
 
 // A draftError is a reason why a script would be refused.
 type draftError struct {
-	script.Error
+	funcapi.ScriptError
 	Here bool // it is at a line of the file in the editor
 }
 
@@ -188,7 +188,7 @@ func (d *draft) open(r *request, name string) (err error) {
 		return err
 	}
 	d.Path, d.Base = s.path(d.file), base{s.attrs[d.file].Ino, s.attrs[d.file].DataVersion, s.owner.UID}
-	if string(calllog.AppendPrintable(nil, []byte(d.Text))) != d.Text {
+	if string(funcapi.AppendPrintable(nil, []byte(d.Text))) != d.Text {
 		return invalid("%s has control characters, which the editor would change; edit it on a mount", d.Path)
 	}
 	return nil

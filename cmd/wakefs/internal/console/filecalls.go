@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // Whoever may read a file learns which functions have run on it. Of another user's function that is
@@ -26,15 +26,15 @@ type fileCall struct {
 type callResult struct{ Label, Tone string }
 
 var callResults = map[string]callResult{
-	calllog.ResultDone:      {"done", "ok"},
-	calllog.ResultFailed:    {"attempt failed", "bad"},
-	calllog.ResultDead:      {"failed", "bad"},
-	calllog.ResultPostponed: {"postponed", ""},
+	funcapi.ResultDone:      {"done", "ok"},
+	funcapi.ResultFailed:    {"attempt failed", "bad"},
+	funcapi.ResultDead:      {"failed", "bad"},
+	funcapi.ResultPostponed: {"postponed", ""},
 }
 
 // resultFor returns how an attempt has ended for one of its events.
 func resultFor(e *admin.Entry, id fs.InvocationID) callResult {
-	if slices.ContainsFunc(e.Rejected, func(r calllog.Rejection) bool { return r.Invocation == uint64(id) }) {
+	if slices.ContainsFunc(e.Rejected, func(r funcapi.Rejection) bool { return r.Invocation == uint64(id) }) {
 		return callResult{"rejected", "bad"}
 	}
 	if result, known := callResults[e.Result]; known {
@@ -54,7 +54,7 @@ func invocationFor(e *admin.Entry, p string) fs.InvocationID {
 // isHousekeeping reports whether an attempt has only followed a change of a file's permissions or
 // time. Programs set those with each copy, so that one upload would show as several calls.
 func isHousekeeping(e *admin.Entry) bool {
-	hasEndedWell := e.Result == calllog.ResultDone && len(e.Rejected) == 0 || e.Result == calllog.ResultDropped
+	hasEndedWell := e.Result == funcapi.ResultDone && len(e.Rejected) == 0 || e.Result == funcapi.ResultDropped
 	return e.Event == fs.EventAttrib.String() && hasEndedWell
 }
 

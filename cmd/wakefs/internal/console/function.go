@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -107,7 +107,7 @@ func function(r *request) (reply, error) {
 	d.Jobs = r.passRows(&f.Function)
 	d.History = paginate(r, "versions", f.Versions, eventsShown)
 	// The page shows the budget that applies, which may be less than the script asks for.
-	d.Rights = slices.DeleteFunc(d.Rights, func(l install.Line) bool { return l.What == "budget" })
+	d.Rights = slices.DeleteFunc(d.Rights, func(l funcapi.ReviewLine) bool { return l.What == "budget" })
 	for _, rule := range f.On {
 		if globs := globsOf(rule); d.Over == "" && len(globs) > 0 && !strings.HasPrefix(rule, "every ") {
 			d.Over = globs[0]

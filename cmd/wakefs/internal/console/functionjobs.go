@@ -1,14 +1,14 @@
 package console
 
 import (
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/dispatch/passes"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // passRow is a pass over files, on the page of its function.
 type passRow struct {
-	passes.Progress
+	funcapi.PassProgress
 	Text string
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/examples"
 	"github.com/wakefs/wakefs/triggers/install"
@@ -22,7 +23,7 @@ type libraryItem struct {
 // NeedsEitherServer reports whether the sample has parameters for servers, of which none is
 // required, so that its Spec names none.
 func (s libraryItem) NeedsEitherServer() bool {
-	isServer := func(p script.Param) bool { return p.Kind == "url" || p.Kind == "host" }
+	isServer := func(p funcapi.Param) bool { return p.Kind == "url" || p.Kind == "host" }
 	return len(s.Spec.HTTP)+len(s.Spec.TCP) == 0 && slices.ContainsFunc(s.Spec.Params, isServer)
 }
 
@@ -73,7 +74,7 @@ func installSample(r *request) (reply, error) {
 		return nil, err
 	}
 	c := &change{Inputs: r.inputs(params), Back: "/library"}
-	c.Request = install.Request{Action: install.Install, Name: s.Name, Lock: install.Lock{Source: s.Name}}
+	c.InstallRequest = funcapi.InstallRequest{Action: funcapi.Install, Name: s.Name, Lock: funcapi.Lock{Source: s.Name}}
 	sources, _ := sourcesOf(s.Name, s.Files())
 	c.form = &page{template: "sample", Title: s.Name, Section: "library", Data: struct {
 		*libraryItem

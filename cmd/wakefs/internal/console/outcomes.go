@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 )
 
 // Whoever may read a file learns what has become of it at each function: the function's name, the

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // templates are parsed on first use, so that no other process of this binary pays for them.
@@ -59,7 +59,7 @@ func (p *page) render(r *request, whole bool) ([]byte, error) {
 	}
 	// Templates escape what has a meaning in HTML. This escapes what would not show, or reorder
 	// text.
-	return calllog.AppendPrintable(make([]byte, 0, b.Len()), r.s.addPrefix(b.Bytes())), nil
+	return funcapi.AppendPrintable(make([]byte, 0, b.Len()), r.s.addPrefix(b.Bytes())), nil
 }
 
 func (p *page) send(r *request) {

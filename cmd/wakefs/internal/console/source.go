@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/listing"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -106,7 +106,7 @@ func (r *request) deployedByOwner(f *admin.FunctionDetail, version string) (bool
 	// A deployment has the path of the script.
 	list, err := r.search(admin.LogsRequest{Trigger: f.Name, Grep: `^/triggers/.*\.go$`})
 	return slices.ContainsFunc(list, func(e admin.Entry) bool {
-		return e.Result == calllog.ResultDeployed && e.Version == version && e.Owner != nil && *e.Owner == f.Owner
+		return e.Result == funcapi.ResultDeployed && e.Version == version && e.Owner != nil && *e.Owner == f.Owner
 	}), err
 }
 

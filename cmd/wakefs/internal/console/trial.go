@@ -5,13 +5,13 @@ import (
 	"path"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // A trialResult is a file that a trial would have written.
 type trialResult struct {
-	calllog.PreviewFile
+	funcapi.PreviewFile
 	Picture string // the image in base64, which the script draws
 }
 

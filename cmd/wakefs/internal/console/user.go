@@ -11,11 +11,11 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/sessions"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/userfs"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/account"
 	"github.com/wakefs/wakefs/mount/s3"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 )
 
 // A user is who has made a request: a person with an account, the holder of an access key, or with

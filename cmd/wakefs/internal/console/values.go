@@ -5,8 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/wakefs/wakefs/triggers/calllog"
-	"github.com/wakefs/wakefs/triggers/install"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -14,9 +13,9 @@ import (
 
 // An input is a parameter in a form.
 type input struct {
-	script.Param        // as it is now
-	Text         string // what the user has entered, or else the parameter's value
-	Problem      error
+	funcapi.Param        // as it is now
+	Text          string // what the user has entered, or else the parameter's value
+	Problem       error
 }
 
 // Field returns the input's name in the form.
@@ -25,7 +24,7 @@ func (in *input) Field() string { return "value." + in.Name }
 // Fixed reports whether a browser would change the value, which it therefore does not get.
 func (in *input) Fixed() bool {
 	breaks := slices.Contains([]byte(in.Text), '\n')
-	return breaks || string(calllog.AppendPrintable(nil, []byte(in.Text))) != in.Text
+	return breaks || string(funcapi.AppendPrintable(nil, []byte(in.Text))) != in.Text
 }
 
 // kindHints say what a parameter of each kind or type takes.
@@ -44,7 +43,7 @@ func (in *input) Hint() any { return kindHints[in.Kind] }
 
 // inputs returns the parameters with what a POST says about them. One that the request does not
 // mention keeps its value.
-func (r *request) inputs(params []script.Param) (inputs []*input) {
+func (r *request) inputs(params []funcapi.Param) (inputs []*input) {
 	for _, p := range params {
 		in := &input{Param: p, Text: p.Value}
 		inputs = append(inputs, in)
@@ -54,7 +53,7 @@ func (r *request) inputs(params []script.Param) (inputs []*input) {
 		if entered := r.PostForm[in.Field()]; len(entered) > 0 {
 			in.Text = entered[len(entered)-1] // a checkbox follows its hidden "false"
 		}
-		value, err := p.Check(in.Text)
+		value, err := script.CheckValue(&p, in.Text)
 		switch {
 		case in.Text == "" && (err != nil || p.Required && !p.Set):
 			in.Problem = errors.New("it needs a value")
@@ -71,7 +70,7 @@ func (r *request) inputs(params []script.Param) (inputs []*input) {
 
 // addValues puts the changed inputs into a request. One that has its default again is reset, so
 // that it follows the defaults of later versions.
-func addValues(q *install.Request, inputs []*input) {
+func addValues(q *funcapi.InstallRequest, inputs []*input) {
 	q.Values = map[string]string{}
 	for _, in := range inputs {
 		switch {
@@ -86,7 +85,7 @@ func addValues(q *install.Request, inputs []*input) {
 
 // withValues returns the parameters of a function's files, with explicit values. Those may be
 // invalid, since the form is where they are corrected.
-func withValues(name string, files, values map[string]string) ([]script.Param, error) {
+func withValues(name string, files, values map[string]string) ([]funcapi.Param, error) {
 	params, err := script.Params(name, files)
 	if params == nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/examples"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -37,7 +38,7 @@ func (c *Config) checkSamples() error {
 	}
 	for _, s := range c.WantedSamples() {
 		params, _ := script.Params(s.Name, s.Files()) // the samples are valid
-		if i := slices.IndexFunc(params, func(p script.Param) bool { return p.Required }); i >= 0 {
+		if i := slices.IndexFunc(params, func(p funcapi.Param) bool { return p.Required }); i >= 0 {
 			return badConfig("--sample %s: it has no default for %s; start the node without it, "+
 				"and run `wakefs function install %[1]s --set %[2]s=VALUE`", s.Name, params[i].Name)
 		}

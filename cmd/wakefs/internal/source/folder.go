@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -61,7 +62,7 @@ func wakes(fsys fs.FS, f *layout.Function) bool {
 }
 
 // open reads the function that lock names from a folder of this machine, or from a single script.
-func open(dir string, lock install.Lock) (*Package, error) {
+func open(dir string, lock funcapi.Lock) (*Package, error) {
 	info, err := os.Stat(dir)
 	if err != nil {
 		return nil, err

@@ -21,8 +21,8 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/examples"
-	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -39,7 +39,7 @@ type Source struct {
 type Package struct {
 	Name  string            // the name that it suggests
 	Files map[string]string // keyed for Name, without values
-	Lock  install.Lock
+	Lock  funcapi.Lock
 
 	Private bool // see IsPrivate
 }
@@ -107,7 +107,7 @@ func (s Source) parse() (kind, Source, error) {
 
 // Again returns the source of an installation's next version. An empty ref means the tag or branch
 // that it was installed from, or a module's latest version.
-func Again(l *install.Lock, ref string) Source {
+func Again(l *funcapi.Lock, ref string) Source {
 	s := Source{Text: l.Source, Ref: ref, Function: l.Function}
 	if l.Commit != "" {
 		s.Ref = cmp.Or(ref, l.Ref)
@@ -138,7 +138,7 @@ func (s Source) Fetch(ctx context.Context, limits Limits) (p *Package, err error
 	case k == sample:
 		return fromLibrary(s.Text)
 	case k == folder:
-		return open(s.Text, install.Lock{Source: s.Text, Function: s.Function})
+		return open(s.Text, funcapi.Lock{Source: s.Text, Function: s.Function})
 	}
 	temp, err := os.MkdirTemp("", "wakefs-fetch-")
 	if err != nil {
@@ -148,7 +148,7 @@ func (s Source) Fetch(ctx context.Context, limits Limits) (p *Package, err error
 	ctx, cancel := context.WithTimeoutCause(ctx, limits.Time, fmt.Errorf("it takes longer than %v", limits.Time))
 	defer cancel()
 	d := &download{ctx: ctx, temp: temp, limits: limits}
-	lock := install.Lock{Source: withoutCredentials(s.Text), Function: s.Function, Ref: s.Ref}
+	lock := funcapi.Lock{Source: withoutCredentials(s.Text), Function: s.Function, Ref: s.Ref}
 	var dir string
 	if k == repository {
 		dir, lock.Commit, err = d.repository(s.Text, s.Ref)
@@ -188,7 +188,7 @@ func fromLibrary(name string) (*Package, error) {
 	var known []string
 	for _, s := range examples.All() {
 		if s.Name == name {
-			return &Package{Name: name, Files: s.Files(), Lock: install.Lock{Source: name}}, nil
+			return &Package{Name: name, Files: s.Files(), Lock: funcapi.Lock{Source: name}}, nil
 		}
 		known = append(known, s.Name)
 	}

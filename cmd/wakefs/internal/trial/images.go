@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/command/image"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -99,7 +100,7 @@ func (o *Options) putVolumes(ctx context.Context, s *scratch, spec *script.Spec)
 
 	for _, volume := range slices.Concat(spec.Read, spec.Write) {
 		local := o.Mount.Locate(volume)
-		if local == "" || slices.ContainsFunc(spec.Params, func(p script.Param) bool { return p.Value == volume }) {
+		if local == "" || slices.ContainsFunc(spec.Params, func(p funcapi.Param) bool { return p.Value == volume }) {
 			continue
 		}
 

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/build"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/layout"
@@ -137,7 +137,7 @@ const maxSteps = 100
 
 // tryAllSteps calls a script until it asks for no further step. The entry is that of the last, with
 // the output of all.
-func (s *scratch) tryAllSteps(ctx context.Context, pool run.Pool, prog *script.Program, call []fs.Event) (calllog.Entry, error) {
+func (s *scratch) tryAllSteps(ctx context.Context, pool run.Pool, prog *script.Program, call []fs.Event) (funcapi.Entry, error) {
 	output := ""
 	for {
 		entry, failure := run.Try(ctx, s.meta, s.files.Stripes(), pool, now, prog, call...)

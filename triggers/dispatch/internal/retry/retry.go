@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 	"github.com/wakefs/wakefs/triggers/run"
 )
 

@@ -4,7 +4,7 @@ import (
 	"container/heap"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 )
 
 // delay holds an invocation until it is due. When debouncing, it supersedes an older event of the

@@ -4,7 +4,7 @@ import (
 	"container/heap"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 )
 
 // A call that is postponed usually waits for a person, who replaces a key or starts a server. So

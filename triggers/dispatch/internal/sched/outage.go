@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 )
 
 // An Outage is the wait of a call for a server that is unreachable or busy.

@@ -31,8 +31,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/feedindex"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 )
 
 // A Queue holds the invocations that are in memory: ready, delayed, parked or running.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 )
 
 // Why returns why an invocation is not running. idle says whether idle-time work may run.

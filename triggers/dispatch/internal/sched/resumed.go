@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 )
 
 // An event that a batch has postponed is resumed by later calls, which may take long. These rules

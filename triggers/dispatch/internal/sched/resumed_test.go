@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 )
 
 func TestResumedEvents(t *testing.T) {

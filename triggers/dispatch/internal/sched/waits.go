@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/triggers/run/gate"
 )
 

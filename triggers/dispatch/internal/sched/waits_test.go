@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 )
 
 // waitModel plays the metadata and the dispatcher for one trigger.

@@ -15,14 +15,15 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/install"
 )
 
 // refusalOf returns the installer's error for an action on a function whose files were edited.
-func refusalOf(t *testing.T, action install.Action) error {
-	edited := &install.Present{Lock: &install.Lock{SHA256: "of other files"}}
-	_, err := install.Decide(&install.Request{Action: action, Name: "f"}, edited, 0)
+func refusalOf(t *testing.T, action funcapi.Action) error {
+	edited := &install.Present{Lock: &funcapi.Lock{SHA256: "of other files"}}
+	_, err := install.Decide(&funcapi.InstallRequest{Action: action, Name: "f"}, edited, 0)
 	if err == nil {
 		t.Fatalf("%s is not refused", action)
 	}
@@ -129,11 +130,11 @@ func TestOf(t *testing.T) {
 			"this needs metadata format 5; ask an administrator",
 		},
 		{
-			refusalOf(t, install.Install),
+			refusalOf(t, funcapi.Install),
 			"f: the function exists; choose another name, or upgrade it on its page", "",
 		},
 		{
-			refusalOf(t, install.Upgrade),
+			refusalOf(t, funcapi.Upgrade),
 			"f: its files were edited after they were installed; " +
 				"install the sample under another name, or change the function in the editor", "",
 		},

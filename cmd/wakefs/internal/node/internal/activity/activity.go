@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/glob"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // maxOutputs is how many folders are told apart for one function.
@@ -24,7 +24,7 @@ type Record struct {
 	mu        sync.Mutex
 	functions map[string]*function
 	// inherited has calls of former leaders, newest first. None is missing from completeSince on.
-	inherited     []calllog.Entry
+	inherited     []funcapi.Entry
 	completeSince time.Time
 }
 
@@ -44,18 +44,18 @@ type minute struct {
 func minuteOf(t time.Time) int64 { return max(t.Unix(), 0) / 60 }
 
 // Add counts an entry of the log.
-func (r *Record) Add(e *calllog.Entry) {
+func (r *Record) Add(e *funcapi.Entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.addLocked(e, false)
 }
 
 // addLocked counts an entry. An inherited one may be older than those before it.
-func (r *Record) addLocked(e *calllog.Entry, inherited bool) {
-	if e.Result == calllog.ResultRemoved {
+func (r *Record) addLocked(e *funcapi.Entry, inherited bool) {
+	if e.Result == funcapi.ResultRemoved {
 		delete(r.functions, e.Trigger)
 	}
-	if e.Invocation == 0 || e.Result == calllog.ResultDropped || e.Owner == nil {
+	if e.Invocation == 0 || e.Result == funcapi.ResultDropped || e.Owner == nil {
 		return
 	}
 	f := r.functions[e.Trigger]
@@ -78,10 +78,10 @@ func (r *Record) addLocked(e *calllog.Entry, inherited bool) {
 		*m = minute{number: n}
 	}
 	m.calls++
-	if e.Result == calllog.ResultFailed || e.Result == calllog.ResultDead {
+	if e.Result == funcapi.ResultFailed || e.Result == funcapi.ResultDead {
 		m.failed++
 	}
-	if e.Result == calllog.ResultDone {
+	if e.Result == funcapi.ResultDone {
 		f.addOutputs(e.Wrote)
 	}
 }

@@ -6,14 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
 
-func call(owner uint32, ago time.Duration, result string, wrote ...string) *calllog.Entry {
-	return &calllog.Entry{Trigger: "f", Invocation: 1, Owner: &owner, Time: noon.Add(-ago), Result: result, Wrote: wrote}
+func call(owner uint32, ago time.Duration, result string, wrote ...string) *funcapi.Entry {
+	return &funcapi.Entry{Trigger: "f", Invocation: 1, Owner: &owner, Time: noon.Add(-ago), Result: result, Wrote: wrote}
 }
 
 func TestOutputs(t *testing.T) {
@@ -37,7 +37,7 @@ func TestOutputs(t *testing.T) {
 
 func TestHourAndOwners(t *testing.T) {
 	var r Record
-	for _, e := range []*calllog.Entry{
+	for _, e := range []*funcapi.Entry{
 		call(7, 2*time.Hour, "done"), call(7, 61*time.Minute, "done"), call(7, 59*time.Minute, "failed"),
 		call(7, 0, "dead"), call(7, 0, "done", "/private/x"), call(7, 0, "dropped"),
 	} {

@@ -4,20 +4,20 @@ import (
 	"slices"
 	"time"
 
-	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // MaxCalls is how many of the newest calls Inherit considers. A calllog.Log has as many in memory.
 const MaxCalls = 2000
 
 // NewestFirst orders calls by their ends.
-func NewestFirst(a, b calllog.Entry) int { return end(&b).Compare(end(&a)) }
+func NewestFirst(a, b funcapi.Entry) int { return end(&b).Compare(end(&a)) }
 
-func end(e *calllog.Entry) time.Time { return e.Time.Add(e.Wall) }
+func end(e *funcapi.Entry) time.Time { return e.Time.Add(e.Wall) }
 
 // Inherit counts and keeps the calls of former leaders: those in journals that are not in own, this
 // node's log. journals is complete from the time since on.
-func (r *Record) Inherit(journals, own []calllog.Entry, since time.Time) {
+func (r *Record) Inherit(journals, own []funcapi.Entry, since time.Time) {
 	// An event that is retried begins with attempt 1 again, but hardly in the same millisecond. The
 	// key leaves out what depends on the time zone.
 	type key struct {
@@ -25,7 +25,7 @@ func (r *Record) Inherit(journals, own []calllog.Entry, since time.Time) {
 		invocation  uint64
 		millisecond int64
 	}
-	keyOf := func(e *calllog.Entry) key {
+	keyOf := func(e *funcapi.Entry) key {
 		return key{e.Trigger, e.Invocation, e.Time.UnixMilli() % 60_000}
 	}
 	r.mu.Lock()
@@ -59,7 +59,7 @@ func (r *Record) Inherit(journals, own []calllog.Entry, since time.Time) {
 }
 
 // Inherited returns up to n matching calls of former leaders, newest first.
-func (r *Record) Inherited(n int, match func(*calllog.Entry) bool) (calls []calllog.Entry) {
+func (r *Record) Inherited(n int, match func(*funcapi.Entry) bool) (calls []funcapi.Entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range r.inherited {

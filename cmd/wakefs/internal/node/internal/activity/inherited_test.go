@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 func TestCallsOfFormerLeaders(t *testing.T) {
 	now := time.Date(2026, 1, 2, 3, 4, 5, 6e6, time.Local)
-	calls := []calllog.Entry{
+	calls := []funcapi.Entry{
 		{Result: "done", Attempt: 1, Event: "every", Output: "one\ntwo", Node: "box 2"},
 		{
 			Result: "dead", Attempt: 3, Event: "arrive", Path: "/a \"b\"  \n\xff",
@@ -28,14 +28,14 @@ func TestCallsOfFormerLeaders(t *testing.T) {
 		e.Trigger, e.Owner, e.Invocation = "f", new(uint32(7)), uint64(i+1)
 		e.Time, e.Wall = now.Add(time.Duration(i-3)*time.Minute), 20*time.Microsecond
 		text = e.AppendFiles(e.AppendText(text))
-		text = (&calllog.Entry{Time: now, Trigger: "f", Result: "deployed"}).AppendText(text)
+		text = (&funcapi.Entry{Time: now, Trigger: "f", Result: "deployed"}).AppendText(text)
 	}
-	parsed := calllog.ParseJournal(string(text), "f", 7)
+	parsed := funcapi.ParseJournal(string(text), "f", 7)
 	if !reflect.DeepEqual(parsed, calls) {
 		t.Fatalf("got  %+v\nwant %+v", parsed, calls)
 	}
 	for i := range text { // no cut may make it panic
-		calllog.ParseJournal(string(text[:i]), "f", 7)
+		funcapi.ParseJournal(string(text[:i]), "f", 7)
 	}
 
 	var r Record
@@ -45,7 +45,7 @@ func TestCallsOfFormerLeaders(t *testing.T) {
 	}
 	a := admin.Activity{Name: "f", Owner: 7}
 	r.Fill(&a, now)
-	inherited := r.Inherited(9, func(*calllog.Entry) bool { return true })
+	inherited := r.Inherited(9, func(*funcapi.Entry) bool { return true })
 	if a.Calls != 3 || a.Failed != 1 || a.Last != "/c" ||
 		len(inherited) != 2 || inherited[0].Invocation != 2 {
 		t.Errorf("each call must count once: %+v, %+v", a, inherited)

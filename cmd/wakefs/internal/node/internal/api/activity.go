@@ -9,8 +9,8 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/activity"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/dispatch/passes"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -43,7 +43,7 @@ const maxRecent = 200
 func (h *triggerHandlers) triggerRecent(ctx context.Context, q admin.RecentRequest) (r admin.Recent, _ error) {
 	path := strings.ToValidUTF8(string(q.Path), "\uFFFD") // as in an entry that was read from the file
 	isPath := func(p string) bool { return p == string(q.Path) || p == path }
-	match := func(e *calllog.Entry) bool {
+	match := func(e *funcapi.Entry) bool {
 		ofFunction := q.Trigger == "" || e.Trigger == q.Trigger
 		ofOwner := q.Owner == nil || e.Owner != nil && *e.Owner == *q.Owner
 		ofPath := path == "" || isPath(e.Path) || slices.ContainsFunc(e.Paths, isPath)
@@ -75,7 +75,7 @@ func (h *triggerHandlers) triggerTry(ctx context.Context, q admin.TryRequest) (r
 		}
 	}
 	if refused != nil && !errors.As(refused, &r.Errors) {
-		r.Errors = script.Errors{{Msg: refused.Error()}}
+		r.Errors = funcapi.ScriptErrors{{Msg: refused.Error()}}
 	}
 	if refused != nil || !q.Call {
 		return r, nil
@@ -100,6 +100,6 @@ func (h *triggerHandlers) triggerTry(ctx context.Context, q admin.TryRequest) (r
 		q.Owner = saved.Cred()
 	}
 	e, err := h.dispatcher().PreviewDraft(ctx, q.Trigger, q.Files, prog, q.Owner, ev)
-	r.Call, r.Files = &admin.Entry{Entry: e}, e.Previewed()
+	r.Call, r.Files = &admin.Entry{Entry: e}, e.Previewed
 	return r, err
 }

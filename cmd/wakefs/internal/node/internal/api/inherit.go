@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/activity"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/dispatch"
 )
@@ -44,7 +45,7 @@ func (h *triggerHandlers) inherit(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), inheritTimeout)
 	defer cancel()
 	calls, since, err := h.readJournals(ctx)
-	own := h.output.Newest(activity.MaxCalls, func(*calllog.Entry) bool { return true })
+	own := h.output.Newest(activity.MaxCalls, func(*funcapi.Entry) bool { return true })
 	h.activity.Inherit(calls, own, since)
 	if err != nil {
 		h.logs.log.Debug("cannot read all calls of former leaders; retrying later", "err", err)
@@ -58,15 +59,15 @@ func (h *triggerHandlers) inherit(ctx context.Context) bool {
 // readJournals returns the newest calls of all functions, and the time from which none is missing.
 // With an error, it returns those that it could read.
 func (h *triggerHandlers) readJournals(ctx context.Context) (
-	all []calllog.Entry, since time.Time, err error,
+	all []funcapi.Entry, since time.Time, err error,
 ) {
 	list, err := h.functions(ctx)
 	for i := 0; i < len(list) && ctx.Err() == nil; i++ {
 		t := &list[i]
 		text, failed := h.journalTail(ctx, t)
 		err = errors.Join(err, failed)
-		calls := calllog.ParseJournal(string(text), t.Name, t.Owner.UID)
-		calls = slices.DeleteFunc(calls, func(e calllog.Entry) bool {
+		calls := funcapi.ParseJournal(string(text), t.Name, t.Owner.UID)
+		calls = slices.DeleteFunc(calls, func(e funcapi.Entry) bool {
 			return e.Time.Add(e.Wall).After(time.Unix(0, h.clock()).Add(time.Minute))
 		})
 		if len(text) == journalTail && len(calls) > 0 && calls[0].Time.After(since) {

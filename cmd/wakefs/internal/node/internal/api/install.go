@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/deploy"
-	"github.com/wakefs/wakefs/triggers/install"
 )
 
 // This file has the calls of `wakefs function install`, upgrade, set and apply.
@@ -40,7 +40,7 @@ func (h *triggerHandlers) triggerInstall(ctx context.Context, q admin.InstallReq
 		f, r := &q.Functions[i], &results[i]
 		p, err := in.Run(ctx, f, registered[f.Name])
 		if err == nil {
-			r.Plan, r.Needs = *p, h.needs(p)
+			r.Plan, r.Needs = p.Plan, h.needs(p)
 			r.Disabled = !p.New && registered[f.Name].Disabled
 			r.Warnings = in.Warnings(ctx, f, p)
 			r.Stranded = h.stranded(ctx, p)
@@ -116,7 +116,7 @@ func (h *triggerHandlers) awaitLive(ctx context.Context, saved []*admin.Installe
 	return nil
 }
 
-func whyNotLive(p *install.Plan, t *fs.Trigger) string {
+func whyNotLive(p *funcapi.Plan, t *fs.Trigger) string {
 	switch {
 	case t != nil && t.Refused != "":
 		return p.Name + ": its files are saved, but were refused: " + t.Refused

@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/metarouter"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/peers"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/triggers/calllog"
@@ -36,7 +37,7 @@ type logHandlers struct {
 }
 
 // parseLogsRequest decodes a request and returns it with its filter.
-func parseLogsRequest(req []byte) (q admin.LogsRequest, match func(*calllog.Entry) bool, err error) {
+func parseLogsRequest(req []byte) (q admin.LogsRequest, match func(*funcapi.Entry) bool, err error) {
 	if err := json.Unmarshal(req, &q); err != nil {
 		return q, nil, fs.E("call", fs.KindInvalid, "", err)
 	}
@@ -44,7 +45,7 @@ func parseLogsRequest(req []byte) (q admin.LogsRequest, match func(*calllog.Entr
 	if err != nil {
 		return q, nil, fs.E("logs", fs.KindInvalid, "", err)
 	}
-	return q, func(e *calllog.Entry) bool {
+	return q, func(e *funcapi.Entry) bool {
 		ofFunction := q.Trigger == "" || e.Trigger == q.Trigger
 		hasResult := !q.Failed || slices.Contains(failures, e.Result)
 		if !ofFunction || !hasResult || !ofInvocation(e, q.Invocation) || e.Time.Before(q.Since) {
@@ -56,20 +57,20 @@ func parseLogsRequest(req []byte) (q admin.LogsRequest, match func(*calllog.Entr
 }
 
 // ofInvocation reports whether an entry is about an invocation. The ID 0 matches all entries.
-func ofInvocation(e *calllog.Entry, id uint64) bool {
+func ofInvocation(e *funcapi.Entry, id uint64) bool {
 	return id == 0 || e.Invocation == id || slices.Contains(e.Batch, id)
 }
 
 // gather returns the matching entries of all nodes in the order they were written, and the number
 // of this node's next entry.
 func (h *logHandlers) gather(ctx context.Context, q admin.LogsRequest,
-	match func(*calllog.Entry) bool,
-) (list []calllog.Entry, next uint64) {
+	match func(*funcapi.Entry) bool,
+) (list []funcapi.Entry, next uint64) {
 	list, next = h.search(q, match)
 	q.Follow = false
 	var mu sync.Mutex // guards list
 	h.askOthers(ctx, func(ctx context.Context, node *wire.Admin) error {
-		var theirs []calllog.Entry
+		var theirs []funcapi.Entry
 		err := ownLogs.Each(ctx, node, q, func(e admin.Entry) error {
 			theirs = append(theirs, e.Entry)
 			return nil
@@ -87,7 +88,7 @@ func (h *logHandlers) gather(ctx context.Context, q admin.LogsRequest,
 }
 
 // search returns the matching entries of this node, and the number of its next entry.
-func (h *logHandlers) search(q admin.LogsRequest, match func(*calllog.Entry) bool) ([]calllog.Entry, uint64) {
+func (h *logHandlers) search(q admin.LogsRequest, match func(*funcapi.Entry) bool) ([]funcapi.Entry, uint64) {
 	list, next, err := h.output.Search(q.Trigger, q.Last, match)
 	if err != nil {
 		h.log.Warn("cannot read a file of the function log; its entries are left out", "err", err)
@@ -96,8 +97,8 @@ func (h *logHandlers) search(q admin.LogsRequest, match func(*calllog.Entry) boo
 }
 
 // newestOf sorts the entries of several nodes, and returns what a search for the last n would.
-func newestOf(list []calllog.Entry, n int) []calllog.Entry {
-	slices.SortStableFunc(list, func(a, b calllog.Entry) int { return a.Time.Add(a.Wall).Compare(b.Time.Add(b.Wall)) })
+func newestOf(list []funcapi.Entry, n int) []funcapi.Entry {
+	slices.SortStableFunc(list, func(a, b funcapi.Entry) int { return a.Time.Add(a.Wall).Compare(b.Time.Add(b.Wall)) })
 	found := calllog.Found{Last: n}
 	for i := range slices.Backward(list) {
 		if !found.Add(&list[i]) {
@@ -153,7 +154,7 @@ func (h *logHandlers) logsHere(_ context.Context, req []byte, w io.Writer) error
 }
 
 // failures are the results that LogsRequest.Failed selects.
-var failures = []string{calllog.ResultFailed, calllog.ResultDead, calllog.ResultRefused}
+var failures = []string{funcapi.ResultFailed, funcapi.ResultDead, funcapi.ResultRefused}
 
 // triggerLogs streams entries of the function log.
 func (h *triggerHandlers) triggerLogs(ctx context.Context, req []byte, w io.Writer) error {
@@ -164,7 +165,7 @@ func (h *triggerHandlers) triggerLogs(ctx context.Context, req []byte, w io.Writ
 	if q.Trigger != "" {
 		if _, err := h.findSaved(ctx, q.Trigger); err != nil {
 			last := admin.LogsRequest{Trigger: q.Trigger, Last: 1}
-			if entries, _ := h.logs.search(last, func(*calllog.Entry) bool { return true }); len(entries) == 0 {
+			if entries, _ := h.logs.search(last, func(*funcapi.Entry) bool { return true }); len(entries) == 0 {
 				return err
 			}
 		}

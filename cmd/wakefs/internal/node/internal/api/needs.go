@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/install"
@@ -27,7 +28,7 @@ func (h *triggerHandlers) needs(p *install.Plan) (list []string) {
 	}
 
 	for _, name := range p.Spec.Secrets {
-		readable := func(s run.SecretInfo) bool { return s.Name == name && (p.Owner == 0 || s.Owner == p.Owner) }
+		readable := func(s funcapi.SecretInfo) bool { return s.Name == name && (p.Owner == 0 || s.Owner == p.Owner) }
 		if !slices.ContainsFunc(h.secrets().List(), readable) {
 			list = append(list, fmt.Sprintf("wakefs secret add %s --owner %d", name, p.Owner))
 		}

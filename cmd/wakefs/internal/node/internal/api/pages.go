@@ -4,9 +4,9 @@ import (
 	"encoding/json"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/wire"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // pageBytes bounds the JSON of a list in one response, which must fit into a frame.
@@ -35,7 +35,7 @@ func firstPage[T any](list []T) (_ []T, cut bool) {
 }
 
 // pageOfEntries is firstPage for log entries, newest first. It marks where the list is cut.
-func pageOfEntries(list []calllog.Entry) (out []admin.Entry) {
+func pageOfEntries(list []funcapi.Entry) (out []admin.Entry) {
 	for _, e := range list {
 		out = append(out, admin.Entry{Entry: e})
 	}

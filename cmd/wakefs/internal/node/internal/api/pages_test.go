@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/fs/wire"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // longText is so long that 20 do not fit into a frame. An event's JSON has its error twice.
@@ -72,7 +72,7 @@ func TestDeadLettersOfEarlierLeader(t *testing.T) {
 }
 
 func TestRecentEntriesSayWhereTheyAreCut(t *testing.T) {
-	list := make([]calllog.Entry, 20)
+	list := make([]funcapi.Entry, 20)
 	for i := range list {
 		list[i].Output = longText
 	}

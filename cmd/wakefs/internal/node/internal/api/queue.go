@@ -12,13 +12,12 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/meta"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
-	"github.com/wakefs/wakefs/triggers/dispatch/passes"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 )
 
 // maxDead is how many dead letters are listed at once.
@@ -204,7 +203,7 @@ func (h *triggerHandlers) triggerCancel(ctx context.Context, q admin.CancelReque
 	return h.dispatcher().Cancel(ctx, q.Trigger, q.IDs)
 }
 
-func (h *triggerHandlers) cancelPasses(ctx context.Context, q admin.CancelPassesRequest) (admin.List[passes.Progress], error) {
+func (h *triggerHandlers) cancelPasses(ctx context.Context, q admin.CancelPassesRequest) (admin.List[funcapi.PassProgress], error) {
 	t, err := h.findSaved(ctx, q.Trigger)
 	if err != nil {
 		return nil, err
@@ -346,5 +345,5 @@ func (h *triggerHandlers) whyBusy(ctx context.Context, name string) (string, err
 		return "", nil
 	}
 	why, _, _ := strings.Cut(d.WaitsOf(&oldest[0])[0].Text(), "\n")
-	return " (" + string(calllog.AppendPrintable(nil, []byte(why))) + ")", nil
+	return " (" + string(funcapi.AppendPrintable(nil, []byte(why))) + ")", nil
 }

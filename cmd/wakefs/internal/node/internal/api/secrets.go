@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/run"
 )
@@ -18,7 +19,7 @@ func (h *secretHandlers) secretSet(_ context.Context, q admin.SecretRequest) (st
 	return struct{}{}, h.secrets().Set(q.Name, q.Value, q.Owner, time.Unix(0, h.clock()))
 }
 
-func (h *secretHandlers) secretList(context.Context, struct{}) ([]run.SecretInfo, error) {
+func (h *secretHandlers) secretList(context.Context, struct{}) ([]funcapi.SecretInfo, error) {
 	return h.secrets().List(), nil
 }
 

@@ -18,9 +18,9 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/meta"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // statusHandlers serve `wakefs status`.
@@ -156,7 +156,7 @@ func rightsRemarks(reports map[string]*report) (list []admin.Problem) {
 
 // printable escapes the control characters in a text that has the names of users' files.
 func printable(text string) string {
-	return strings.ReplaceAll(string(calllog.AppendPrintable(nil, []byte(text))), "\n", `\n`)
+	return strings.ReplaceAll(string(funcapi.AppendPrintable(nil, []byte(text))), "\n", `\n`)
 }
 
 // leaderless reports whether an error means that no leader has responded.

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/wire"
-	"github.com/wakefs/wakefs/triggers/calllog"
 )
 
 // ownTrace is the call by which the leader asks what another node's log knows of a file.
-const ownTrace admin.Method[admin.TraceRequest, calllog.Trace] = "trigger.trace.own"
+const ownTrace admin.Method[admin.TraceRequest, funcapi.Trace] = "trigger.trace.own"
 
 // trace serves `wakefs function why`.
 func (h *undoHandlers) trace(ctx context.Context, q admin.TraceRequest) (r admin.Trace, err error) {
@@ -41,11 +41,11 @@ func (h *undoHandlers) trace(ctx context.Context, q admin.TraceRequest) (r admin
 }
 
 // traceHere serves ownTrace.
-func (h *logHandlers) traceHere(_ context.Context, q admin.TraceRequest) (calllog.Trace, error) {
+func (h *logHandlers) traceHere(_ context.Context, q admin.TraceRequest) (funcapi.Trace, error) {
 	return h.output.Trace(q.Trigger, string(q.Path))
 }
 
-func (h *logHandlers) traceAll(ctx context.Context, q admin.TraceRequest) (calllog.Trace, error) {
+func (h *logHandlers) traceAll(ctx context.Context, q admin.TraceRequest) (funcapi.Trace, error) {
 	all, err := h.traceHere(ctx, q)
 	var mu sync.Mutex // guards all
 	h.askOthers(ctx, func(ctx context.Context, node *wire.Admin) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/grants"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers/calllog"
@@ -322,7 +323,7 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 		return d, nil
 	}
 	entries, _ := h.logs.gather(ctx, admin.LogsRequest{Trigger: t.Name, Last: 10},
-		func(e *calllog.Entry) bool { return e.Trigger == t.Name })
+		func(e *funcapi.Entry) bool { return e.Trigger == t.Name })
 	slices.Reverse(entries)
 	d.Recent = pageOfEntries(entries)
 	slices.Reverse(d.Recent)
@@ -378,7 +379,7 @@ func (h *triggerHandlers) triggerRemove(ctx context.Context, q admin.FunctionReq
 	if err := h.deployer().Unregister(ctx, h.session, t.Name, tx); err != nil {
 		return none, err
 	}
-	logged := h.output.Add(calllog.Entry{Time: time.Now(), Trigger: t.Name, Result: calllog.ResultRemoved})
+	logged := h.output.Add(funcapi.Entry{Time: time.Now(), Trigger: t.Name, Result: funcapi.ResultRemoved})
 	return none, errors.Join(h.dispatcher().Refresh(ctx), logged)
 }
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 )
@@ -76,8 +76,8 @@ func (h *triggerHandlers) withOwner(
 	if v.HasOwner {
 		return v
 	}
-	deployed := func(e *calllog.Entry) bool {
-		return e.Trigger == name && e.Result == calllog.ResultDeployed && e.Version == want && e.Owner != nil
+	deployed := func(e *funcapi.Entry) bool {
+		return e.Trigger == name && e.Result == funcapi.ResultDeployed && e.Version == want && e.Owner != nil
 	}
 	// Other nodes filter by the request alone. A deployment has the path of its script.
 	entries, _ := h.logs.gather(ctx, admin.LogsRequest{Trigger: name, Grep: "^" + deploy.Dir + "/"}, deployed)

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/watch"
@@ -22,7 +23,7 @@ type watchHandlers struct {
 }
 
 // watch returns the next events, once every mount shows what they report.
-func (h *watchHandlers) watch(ctx context.Context, q watch.WatchRequest) (a admin.WatchAnswer, err error) {
+func (h *watchHandlers) watch(ctx context.Context, q funcapi.WatchRequest) (a admin.WatchAnswer, err error) {
 	a.Events, err = h.watches().Next(ctx, q)
 	if err == nil && len(a.Events) > 0 {
 		err = h.awaitCaches(ctx)

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 // This file has the calls about the holder and the dead letters of a durable watch.
@@ -32,19 +32,19 @@ func (h *watchHandlers) addHoldRoutes(r routes) {
 }
 
 // hold returns the holder's next events, once every mount shows what they report.
-func (h *watchHandlers) hold(ctx context.Context, q watch.HoldRequest) (a admin.HoldAnswer, err error) {
-	a.Hold, err = h.watches().Hold(ctx, q)
+func (h *watchHandlers) hold(ctx context.Context, q funcapi.WatchHoldRequest) (a admin.HoldAnswer, err error) {
+	a.WatchHold, err = h.watches().Hold(ctx, q)
 	if err == nil && len(a.Events) > 0 {
 		err = h.awaitCaches(ctx)
 	}
 	return a, err
 }
 
-func (h *watchHandlers) release(ctx context.Context, q watch.ReleaseRequest) (watch.Holder, error) {
+func (h *watchHandlers) release(ctx context.Context, q funcapi.WatchReleaseRequest) (funcapi.WatchHolder, error) {
 	return h.watches().Release(ctx, q)
 }
 
-func (h *watchHandlers) requeue(ctx context.Context, q watch.RequeueRequest) (uint64, error) {
+func (h *watchHandlers) requeue(ctx context.Context, q funcapi.WatchRequeueRequest) (uint64, error) {
 	return h.watches().Requeue(ctx, q)
 }
 
@@ -64,14 +64,14 @@ func (h *watchHandlers) deadLetters(ctx context.Context, q admin.FunctionRequest
 
 // The audit log has what a person does to a watch, and each takeover from a holder that was killed.
 
-func watchRequeueFields(q *watch.RequeueRequest) []any {
+func watchRequeueFields(q *funcapi.WatchRequeueRequest) []any {
 	return []any{"watch", q.Name, "drop", q.Drop}
 }
 
-func watchReleaseFields(q *watch.ReleaseRequest) []any {
+func watchReleaseFields(q *funcapi.WatchReleaseRequest) []any {
 	return when(q.Holder == "", "watch", q.Name)
 }
 
-func watchHoldFields(q *watch.HoldRequest) []any {
+func watchHoldFields(q *funcapi.WatchHoldRequest) []any {
 	return when(q.Take && q.Replaces != "", "watch", q.Name, "host", q.Client.Host)
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
-	"github.com/wakefs/wakefs/triggers/dispatch/wait"
 )
 
 // lowShare is the divisor for the part of the space below which the free space is low. The cleaner
@@ -104,7 +104,7 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 	waiting := count(f.Backlog, "event waits", "events wait")
 	enabled := f.State != admin.StateDisabled
 
-	retrying := enabled && f.Backlog > 0 && f.Pace != nil && f.Pace.Last == calllog.ResultFailed
+	retrying := enabled && f.Backlog > 0 && f.Pace != nil && f.Pace.Last == funcapi.ResultFailed
 	switch {
 	case f.Unfinished > 0:
 		what := "holds back " + count(f.Unfinished, "unfinished file", "unfinished files")

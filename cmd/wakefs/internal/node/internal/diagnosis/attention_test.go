@@ -7,9 +7,8 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/calllog"
-	"github.com/wakefs/wakefs/triggers/deploy/registry"
 )
 
 func TestAttention(t *testing.T) {
@@ -31,7 +30,7 @@ func TestAttention(t *testing.T) {
 		q.Path = "/a"
 		return func(f *Facts) { f.Quotas = []admin.Quota{q} }
 	}
-	failed := &admin.Pace{Pace: calllog.Pace{Last: calllog.ResultFailed}}
+	failed := &admin.Pace{Pace: funcapi.Pace{Last: funcapi.ResultFailed}}
 
 	for _, c := range []struct {
 		name string
@@ -45,7 +44,7 @@ func TestAttention(t *testing.T) {
 		{"a retry", function(admin.Function{Backlog: 1, Pace: failed}), "function-fails/f"},
 		{"a retry that was dropped", function(admin.Function{Pace: failed}), ""},
 		{"a dead letter", function(admin.Function{Dead: 1, Backlog: 1, Pace: failed}), "function-fails/f"},
-		{"its own problems", function(admin.Function{Problems: []registry.Problem{{Name: "login", Text: "a password"}, {Name: "files"}}}),
+		{"its own problems", function(admin.Function{Problems: []funcapi.Problem{{Name: "login", Text: "a password"}, {Name: "files"}}}),
 			"function-problem/f/login function-problem/f/files"},
 		{"an old sample", function(admin.Function{Recall: &admin.Recall{Sample: "fetch"}}), "function-recalled/f"},
 		{"a refusal", function(admin.Function{Refused: "a password", Dead: 1}), "function-fails/f function-refused/f"},

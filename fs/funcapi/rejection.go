@@ -1,4 +1,4 @@
-package calllog
+package funcapi
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package calllog
+package funcapi
 
 import (
 	"encoding/json"
@@ -18,9 +18,13 @@ func TestPrintable(t *testing.T) {
 			t.Errorf("%q becomes %q, want %q", text, got, want)
 		}
 		encoded, err := json.Marshal(text)
-		must(t, err)
+		if err != nil {
+			t.Fatal(err)
+		}
 		var plain, escaped string
-		must(t, errors.Join(json.Unmarshal(encoded, &plain), json.Unmarshal(AppendPrintable(nil, encoded), &escaped)))
+		if err := errors.Join(json.Unmarshal(encoded, &plain), json.Unmarshal(AppendPrintable(nil, encoded), &escaped)); err != nil {
+			t.Fatal(err)
+		}
 		if plain != escaped {
 			t.Errorf("as JSON %q becomes %q", plain, escaped)
 		}
