@@ -144,3 +144,14 @@ func Undecided(err error) bool {
 	}
 	return false
 }
+
+// ConfigError reports an invalid setting of a node or a mount. Its message names the flag to change.
+type ConfigError struct{ err error }
+
+func (e *ConfigError) Error() string { return e.err.Error() }
+
+// Unwrap returns the underlying error.
+func (e *ConfigError) Unwrap() error { return e.err }
+
+// BadConfig returns a ConfigError, with the arguments of fmt.Errorf.
+func BadConfig(format string, args ...any) error { return &ConfigError{fmt.Errorf(format, args...)} }

@@ -45,7 +45,7 @@ var allowed = map[string]string{
 
 	"cmd/wakefs/internal/node":                     "fs/... meta chunks/... mount mount/httpd mount/s3/... cmd/wakefs/internal/console/... triggers/...",
 	"cmd/wakefs/internal/node/internal/activity":   "fs fs/glob fs/node/admin triggers",
-	"cmd/wakefs/internal/node/internal/lifecycle":  "fs fs/client",
+	"fs/lifecycle":                                 "fs fs/client",
 	"cmd/wakefs/internal/node/internal/diagnosis":  "fs fs/stall chunks/protection fs/node/admin triggers",
 	"cmd/wakefs/internal/node/internal/grants":     "fs fs/disk fs/node/admin triggers/install triggers/script triggers/worker",
 	"cmd/wakefs/internal/node/internal/health":     "fs fs/node/admin",

@@ -18,10 +18,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/transfer"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/node"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 

@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/node"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount"
 )

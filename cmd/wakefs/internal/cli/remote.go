@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node"
 	"github.com/wakefs/wakefs/fs/wire"
 )
 

@@ -18,6 +18,7 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/mount/frontend"
 	"github.com/wakefs/wakefs/triggers/examples"
 )
 
@@ -57,7 +58,7 @@ leaves no core dump, which would hold files and keys, unless GOTRACEBACK=crash i
 			if cfg.Relaxed, cfg.Buffers, err = writes.parse(); err != nil {
 				return from.blame(err)
 			}
-			if cfg.Memory, err = writes.parseMemory(node.DefaultNodeMemory); err != nil {
+			if cfg.Memory, err = writes.parseMemory(node.DefaultMemory); err != nil {
 				return from.blame(err)
 			}
 			if from.print && from.file == "" {
@@ -84,7 +85,7 @@ leaves no core dump, which would hold files and keys, unless GOTRACEBACK=crash i
 	f := cmd.Flags()
 	f.StringVar(&cfg.Mount, "mount", "", "mount point: an empty directory, created if missing (default: no mount)")
 	from.addFile(f)
-	writes.addMemory(f, node.DefaultNodeMemory)
+	writes.addMemory(f, node.DefaultMemory)
 	f.BoolVarP(&cfg.Verbose, "verbose", "v", false, "log more")
 	addFlags(cmd, "Disks", func(f *pflag.FlagSet) {
 		f.StringArrayVar(&cfg.Disk, "disk", nil, "a folder to use as a disk, one on each real disk; repeat it")
@@ -212,11 +213,11 @@ const maxMemory = 1 << 50
 
 func (w *writeFlags) parseMemory(usual uint64) (uint64, error) {
 	if w.memory == "" {
-		return node.FitMemory(usual), nil
+		return frontend.FitMemory(usual), nil
 	}
 	bytes, err := humanize.ParseBytes(w.memory)
-	if err != nil || bytes < node.MinMemory || bytes > maxMemory {
-		return 0, usagef("--memory %s: need a size such as 1GiB, at least %s", w.memory, humanize.IBytes(node.MinMemory))
+	if err != nil || bytes < frontend.MinMemory || bytes > maxMemory {
+		return 0, usagef("--memory %s: need a size such as 1GiB, at least %s", w.memory, humanize.IBytes(frontend.MinMemory))
 	}
 	return bytes, nil
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node"
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -19,7 +19,7 @@ func (e *usageError) Unwrap() error { return e.err }
 
 func isUsage(err error) bool {
 	var u *usageError
-	var c *node.ConfigError
+	var c *fs.ConfigError
 	return errors.As(err, &u) || errors.As(err, &c)
 }
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/holder"
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/node"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 
+	remote "github.com/wakefs/wakefs/fs/node"
+
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -61,7 +63,7 @@ func newWorld(t *testing.T) *world {
 		w.api.Close()
 		check(t, w.node.Close(context.Background()))
 	})
-	other, err := node.Attach(t.Context(), node.AttachConfig{Addr: admin.Socket(cfg.Data), State: dir, Buffers: client.MinBuffers}, log)
+	other, err := remote.Attach(t.Context(), remote.AttachConfig{Addr: admin.Socket(cfg.Data), State: dir, Buffers: client.MinBuffers}, log)
 	check(t, err)
 	t.Cleanup(func() { check(t, other.Close(context.Background())) })
 	w.files, w.admin = other.Files(), w.logInAdmin()
@@ -115,6 +117,7 @@ func copier(from, to, remark string) string {
 	return fmt.Sprintf(`package main
 
 import (
+	remote "github.com/wakefs/wakefs/fs/node"
 	"errors"
 
 	"github.com/wakefs/wakefs/triggers/wake"

@@ -65,7 +65,7 @@ func (n *Node) openIdentity(ctx context.Context) (err error) {
 		addr = n.advertised()
 	}
 	id := n.trust.Identity()
-	n.connect(addr, id, wire.ClientOptions{Dial: n.dialer(id.Dial), Ping: remotePing, MaxBackoff: peers.RedialBackoff})
+	n.connect(addr, id, wire.ClientOptions{Dial: n.dialer(id.Dial), Ping: wire.RemotePing, MaxBackoff: wire.RedialBackoff})
 	n.group.Go("the check for stale nodes", n.fence.WatchGeneration)
 	if n.listener != nil {
 		n.group.Go("the check for foreign nodes", func(ctx context.Context) { n.peers.LogMistaken(ctx, n.log) })

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -15,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/grants"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/glob"
+	"github.com/wakefs/wakefs/mount/frontend"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -52,7 +52,7 @@ type Config struct {
 	Verbose   bool
 	Owner     []string // rate limits for each owner's functions, as in //wake:limit
 	Buffers   uint64   // limit of the write buffers in bytes; 0: a share of Memory
-	Memory    uint64   // bytes for buffers and caches, at least MinMemory; 0: DefaultNodeMemory
+	Memory    uint64   // bytes for buffers and caches, at least frontend.MinMemory; 0: DefaultMemory
 	Workers   int      // concurrent function calls; 0: derived from the number of CPUs
 	AllowHTTP []string // URL prefixes that functions may request, or "public"; empty: none
 	AllowRun  []string // programs that functions may run, each NAME or NAME=FILE; empty: none
@@ -91,19 +91,19 @@ func validZone(name string) bool {
 func (c *Config) Validate() error {
 	switch {
 	case c.Disks < 1 || c.Disks > 64:
-		return badConfig("--disks %d: need 1 to 64", c.Disks)
+		return fs.BadConfig("--disks %d: need 1 to 64", c.Disks)
 	case len(c.Disk) > 64:
-		return badConfig("--disk: at most 64 folders")
+		return fs.BadConfig("--disk: at most 64 folders")
 	case c.SnapshotEvery != 0 && c.SnapshotEvery < time.Second:
-		return badConfig("--snapshot-every %v: need 1s or more", c.SnapshotEvery)
+		return fs.BadConfig("--snapshot-every %v: need 1s or more", c.SnapshotEvery)
 	case c.KeepDeleted < 0:
-		return badConfig("--keep-deleted %v: need 0 or more", c.KeepDeleted)
+		return fs.BadConfig("--keep-deleted %v: need 0 or more", c.KeepDeleted)
 	case !validZone(c.Zone):
-		return badConfig("--zone %q: need up to 63 letters, digits, dots, dashes or underscores", c.Zone)
-	case c.Memory != 0 && c.Memory < MinMemory:
-		return errLittleMemory
+		return fs.BadConfig("--zone %q: need up to 63 letters, digits, dots, dashes or underscores", c.Zone)
+	case c.Memory != 0 && c.Memory < frontend.MinMemory:
+		return frontend.ErrLittleMemory
 	case c.Workers < 0:
-		return badConfig("--workers %d: need 1 or more, or 0 to derive it from the number of CPUs", c.Workers)
+		return fs.BadConfig("--workers %d: need 1 or more, or 0 to derive it from the number of CPUs", c.Workers)
 	}
 	if err := c.checkSamples(); err != nil {
 		return err
@@ -130,7 +130,7 @@ func (c *Config) Validate() error {
 			return err
 		}
 		if seen[abs] {
-			return badConfig("--disk %s is given twice: a stripe's shards belong on different disks", d)
+			return fs.BadConfig("--disk %s is given twice: a stripe's shards belong on different disks", d)
 		}
 		seen[abs] = true
 	}
@@ -154,10 +154,10 @@ func (c *Config) Validate() error {
 func (c *Config) outbound() (*run.Outbound, error) {
 	out, err := run.NewOutbound(c.AllowHTTP)
 	if err != nil {
-		return nil, badConfig("--allow-http: %w; give URL prefixes such as https://hooks.example.com/, or public", err)
+		return nil, fs.BadConfig("--allow-http: %w; give URL prefixes such as https://hooks.example.com/, or public", err)
 	}
 	if err := out.AllowTCP(c.AllowTCP); err != nil {
-		return nil, badConfig("--allow-tcp: %w", err)
+		return nil, fs.BadConfig("--allow-tcp: %w", err)
 	}
 	return out, nil
 }
@@ -168,14 +168,14 @@ func (c *Config) scratch(dir string) (string, error) {
 		return "", nil
 	}
 	if c.Mount != "" && checkNesting(dir, c.Mount) != nil {
-		return "", badConfig("--scratch %s overlaps the mount; give a folder on a local disk", dir)
+		return "", fs.BadConfig("--scratch %s overlaps the mount; give a folder on a local disk", dir)
 	}
 	info, err := worker.StatSetting(dir)
 	if errors.Is(err, worker.ErrPathHangs) {
 		return "", fmt.Errorf("--scratch: %w", err)
 	}
 	if err != nil || !info.IsDir() {
-		return "", badConfig("--scratch %s: there is no such folder; create it, best on a disk of its own", dir)
+		return "", fs.BadConfig("--scratch %s: there is no such folder; create it, best on a disk of its own", dir)
 	}
 	return filepath.Abs(dir)
 }
@@ -196,10 +196,10 @@ func (c *Config) programs(s grants.Settings, disks []string) (*worker.Programs, 
 		return nil, err
 	}
 	if err != nil {
-		return nil, badConfig("%w", err)
+		return nil, fs.BadConfig("%w", err)
 	}
 	if err := programs.AllowDeclared(s.Programs, s.Paths, s.Users); err != nil {
-		return nil, badConfig("%w", err)
+		return nil, fs.BadConfig("%w", err)
 	}
 
 	scratch, err := c.scratch(s.Scratch)
@@ -220,7 +220,7 @@ func (c *Config) programs(s grants.Settings, disks []string) (*worker.Programs, 
 			if s.Paths[shown] != "" {
 				setting = "path in the function"
 			}
-			return nil, badConfig("programs would see %s, and with it files of %s; "+
+			return nil, fs.BadConfig("programs would see %s, and with it files of %s; "+
 				"give a narrower %s, or move that directory", shown, dir, setting)
 		}
 	}
@@ -233,7 +233,7 @@ func (c *Config) ownerLimits() ([]fs.Limit, error) {
 	for _, s := range c.Owner {
 		l, err := script.ParseLimit(s)
 		if err != nil {
-			return nil, badConfig("--owner-limit: %v", err)
+			return nil, fs.BadConfig("--owner-limit: %v", err)
 		}
 		list = append(list, registry.LimitOf(l))
 	}
@@ -246,10 +246,10 @@ func (c *Config) ownerBudget() (fs.Budget, error) {
 	for _, s := range c.OwnerBudget {
 		var one wake.Budget
 		if _, err := script.SetBudget(&one, s); err != nil {
-			return fs.Budget{}, badConfig("--owner-budget: %v", err)
+			return fs.Budget{}, fs.BadConfig("--owner-budget: %v", err)
 		}
 		if one == (wake.Budget{}) {
-			return fs.Budget{}, badConfig("--owner-budget %s: give more than 0, or leave it out to cap nothing", s)
+			return fs.Budget{}, fs.BadConfig("--owner-budget %s: give more than 0, or leave it out to cap nothing", s)
 		}
 		_, _ = script.SetBudget(&all, s) // it is valid
 	}
@@ -279,38 +279,18 @@ func (c *Config) folders(l *datadir.Layout) ([]string, error) {
 	return want, nil
 }
 
-// loopback reports whether addr is reachable only from this machine.
-func loopback(addr string) bool {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return false
-	}
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
-}
-
 // checkNesting rejects a mount point and a data directory of which one contains the other. The node
 // would deadlock on its own mount.
 func checkNesting(data, dir string) error {
 	d, m := datadir.Abs(data), datadir.Abs(dir)
 	if glob.Within(d, m) {
-		return badConfig("--data %s is below the mount point %s: the node would deadlock on its own mount", data, dir)
+		return fs.BadConfig("--data %s is below the mount point %s: the node would deadlock on its own mount", data, dir)
 	}
 	if glob.Within(m, d) {
-		return badConfig("--mount %s is below the data directory %s: choose another directory", dir, data)
+		return fs.BadConfig("--mount %s is below the data directory %s: choose another directory", dir, data)
 	}
 	return nil
 }
-
-// ConfigError reports an invalid Config. Its message names the flag to change.
-type ConfigError struct{ err error }
-
-func (e *ConfigError) Error() string { return e.err.Error() }
-
-// Unwrap returns the underlying error.
-func (e *ConfigError) Unwrap() error { return e.err }
-
-func badConfig(format string, args ...any) error { return &ConfigError{fmt.Errorf(format, args...)} }
 
 // inspect returns the node's layout and what is in each of its disk folders.
 func (c *Config) inspect() (l datadir.Layout, slots []datadir.Slot, err error) {
@@ -326,7 +306,7 @@ func (c *Config) inspect() (l datadir.Layout, slots []datadir.Slot, err error) {
 	}
 	for _, w := range c.Wipe {
 		if !slices.ContainsFunc(slots, func(s datadir.Slot) bool { return datadir.Abs(s.Path) == datadir.Abs(w) }) {
-			return l, nil, badConfig("--wipe %s: not one of this node's disks, which are %s", w, datadir.Paths(slots))
+			return l, nil, fs.BadConfig("--wipe %s: not one of this node's disks, which are %s", w, datadir.Paths(slots))
 		}
 	}
 	return l, slots, nil

@@ -2,7 +2,6 @@ package node
 
 import (
 	"errors"
-	"fmt"
 	iofs "io/fs"
 	"net"
 	"os"
@@ -23,7 +22,7 @@ func checkAddress(flag, addr, need string) error {
 		_, err = net.LookupPort("tcp", port)
 	}
 	if err != nil || port == "" {
-		return badConfig("--%s %s: need %s", flag, addr, need)
+		return fs.BadConfig("--%s %s: need %s", flag, addr, need)
 	}
 	return nil
 }
@@ -38,7 +37,7 @@ func (c *Config) Check() error {
 		return nil
 	}
 	if st, err := os.Stat(c.Triggers); c.Triggers != "" && (err != nil || !st.IsDir()) {
-		return badConfig("--triggers %s: no such folder", c.Triggers)
+		return fs.BadConfig("--triggers %s: no such folder", c.Triggers)
 	}
 	if _, err := loadCertificate("s3", c.S3.Cert, c.S3.CertKey, nil); err != nil && !errors.Is(err, iofs.ErrPermission) {
 		return err
@@ -68,10 +67,10 @@ func (c *Config) Check() error {
 // checkToken checks that the token is present and well formed.
 func (c *Config) checkToken() error {
 	if c.Token == "" {
-		return badConfig("--join needs --token: run `wakefs token add --role node` on a running node and pass its output")
+		return fs.BadConfig("--join needs --token: run `wakefs token add --role node` on a running node and pass its output")
 	}
 	if err := trust.CheckToken(c.Token); err != nil {
-		return &ConfigError{fmt.Errorf("--token: %w", err)}
+		return fs.BadConfig("--token: %w", err)
 	}
 	return nil
 }

@@ -12,12 +12,13 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/glob"
+	"github.com/wakefs/wakefs/fs/nodefile"
 	"github.com/wakefs/wakefs/meta"
 )
 
 // openData inspects the disks, then creates and locks the data directory.
 func (n *Node) openData(context.Context) error {
-	if !n.keeper.Inherited() {
+	if !n.front.Keeper().Inherited() {
 		if err := datadir.ReleaseStaleLock(n.cfg.Data, n.cfg.Mount, n.log); err != nil {
 			return err
 		}
@@ -64,11 +65,11 @@ func (n *Node) findDisks() (err error) {
 	if err := datadir.CheckUnused(n.cfg.Data, &n.layout, n.slots); err != nil {
 		return err
 	}
-	if n.keeper.HoldsMount() {
+	if n.front.Keeper().HoldsMount() {
 		return fmt.Errorf("%s has no file system, but the mount of one is paused at %s: put the data directory back, "+
 			"or run `wakefs umount %[2]s` to begin with an empty one", n.cfg.Data, n.cfg.Mount)
 	}
-	n.layout = datadir.Layout{Version: datadir.Version}
+	n.layout = datadir.Layout{Header: nodefile.Header{Version: nodefile.Version}}
 	return nil
 }
 

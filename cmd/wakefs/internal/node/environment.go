@@ -24,8 +24,6 @@ type environment struct {
 
 	dialBucket offsite.Dialer
 
-	cachesWithoutMount bool // an Attached without a mount point behaves like one with
-
 	tuneMeta   func(*meta.Options)
 	tuneChunks func(*chunks.Options)
 	window     int // see dispatch.Options

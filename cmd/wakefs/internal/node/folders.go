@@ -16,7 +16,7 @@ func (n *Node) makeFolders(ctx context.Context) error {
 	if err := n.ownRoot(ctx, &owner); err != nil {
 		return err
 	}
-	if _, err := n.files.MkdirAll(ctx, &owner, deploy.Dir, 0o755); err != nil {
+	if _, err := n.front.Files().MkdirAll(ctx, &owner, deploy.Dir, 0o755); err != nil {
 		return err
 	}
 	return n.installSamples(ctx, &owner)
@@ -28,11 +28,11 @@ func (n *Node) ownRoot(ctx context.Context, owner *fs.Cred) error {
 	if owner.UID == 0 {
 		return nil
 	}
-	root, err := n.files.Meta().GetAttr(ctx, fs.RootIno)
+	root, err := n.front.Files().Meta().GetAttr(ctx, fs.RootIno)
 	if err != nil || root.UID != 0 {
 		return err
 	}
-	_, err = n.files.SetAttr(ctx, &fs.Cred{},
+	_, err = n.front.Files().SetAttr(ctx, &fs.Cred{},
 		&fs.SetAttr{Ino: fs.RootIno, Set: fs.SetUID | fs.SetGID, UID: owner.UID, GID: owner.GID})
 	return err
 }

@@ -33,7 +33,7 @@ type pool interface {
 // openFunctions starts the worker pool, the function service and the publisher of scripts.
 func (n *Node) openFunctions(ctx context.Context) error {
 	n.meta.AwaitKernelWith(func(ctx context.Context) { // the results of functions, and undos
-		if m := n.mount.Load(); m != nil {
+		if m := n.front.Mount(); m != nil {
 			m.AwaitChanges(ctx)
 		}
 	})
@@ -129,7 +129,7 @@ func (n *Node) openFunctionService(outbound *run.Outbound) error {
 		Router: n.router, Sessions: n.sessions, Peers: n.peers,
 		LeadershipChanged: n.meta.LeadershipChanged, MetadataFull: n.meta.DiskFull,
 
-		Stripes: n.stripes, Janitor: n.janitor.Load(), Writing: n.files.Writing, User: n.user(), Accounts: n.users,
+		Stripes: n.stripes, Janitor: n.janitor.Load(), Writing: n.front.Files().Writing, User: n.user(), Accounts: n.users,
 		Meter: &n.meter,
 		Pool:  n.pool, Runnable: n.runnable, Output: n.output, HTTP: outbound, Workers: n.cfg.Workers,
 		OwnerLimits: limits, OwnerBudget: budget, CPUIdle: n.servers.CPUIdle, Attention: n.attention,

@@ -6,17 +6,15 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/mount/frontend"
 )
-
-// heartbeatInterval is how often a node sends a heartbeat to the leader.
-const heartbeatInterval = time.Second
 
 // openStripes creates the stripe reader and writer, and starts the heartbeats.
 func (n *Node) openStripes(ctx context.Context) error {
 	n.stripes = client.NewStripes(serverLearner{n.session, n}, n.servers, uint64(n.clock()))
 	n.stripes.YieldTo(n.metrics.Users.Busy)
 	sizes := n.cfg.sizes()
-	n.stripes.LimitBuffers(sizes.buffers)
+	n.stripes.LimitBuffers(sizes.Buffers)
 	n.stripes.LimitRelayed(sizes.relayedStripes())
 	n.connectOffsite()
 	if err := n.heartbeat(ctx); err != nil {
@@ -26,7 +24,7 @@ func (n *Node) openStripes(ctx context.Context) error {
 	n.group.Go("a heartbeat", func(ctx context.Context) {
 		for failing := false; ; {
 			select {
-			case <-time.After(fs.UntilTick(heartbeatInterval)):
+			case <-time.After(fs.UntilTick(frontend.Heartbeat)):
 				err := n.heartbeat(ctx)
 				if n.router.Others() && fs.KindOf(err) == fs.KindPermission {
 					n.fence.Trip(n.fence.ConfirmRemoval(ctx))

@@ -8,10 +8,10 @@ import (
 	"net/http"
 	"regexp"
 
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/lifecycle"
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/peers"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/accept"
+	"github.com/wakefs/wakefs/fs/lifecycle"
+	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/mount/httpd"
 )
 
@@ -41,7 +41,7 @@ func loadCertificate(flag, cert, certKey string, log *slog.Logger) (*httpd.Certi
 	}
 	c, err := httpd.LoadCertificate(cert, certKey, log)
 	if err != nil {
-		return nil, badConfig("--%s-cert: %w", flag, err)
+		return nil, fs.BadConfig("--%s-cert: %w", flag, err)
 	}
 	return c, nil
 }
@@ -65,7 +65,7 @@ func (n *Node) listenHTTP(s *httpServer, flag, addr, host, cert, certKey string)
 
 	bound, port, _ := net.SplitHostPort(l.Addr().String()) // it is valid
 	if host == "" && net.ParseIP(bound).IsUnspecified() {
-		host = peers.HostName()
+		host = wire.HostName()
 	} else if host == "" {
 		host, _, _ = net.SplitHostPort(addr)
 	}

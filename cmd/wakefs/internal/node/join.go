@@ -11,10 +11,10 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/fencing"
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/peers"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/trust"
+	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
 )
 
@@ -52,7 +52,7 @@ func (n *Node) join(ctx context.Context, guard *fencing.Guard) error {
 		if err := n.checkDisksOf(trust.SystemAt(ctx, n.cfg.Join)); err != nil {
 			return err
 		}
-		id, err := trust.JoinNode(ctx, n.dir, n.cfg.Join, n.cfg.Token, peers.HostName(), guard.SetAside)
+		id, err := trust.JoinNode(ctx, n.dir, n.cfg.Join, n.cfg.Token, wire.HostName(), guard.SetAside)
 		if err != nil {
 			return errors.Join(lost, fmt.Errorf("joining the node at %s: %w", n.cfg.Join, err))
 		}

@@ -1,6 +1,8 @@
 package node
 
-import "github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/diagnosis"
+import (
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/diagnosis"
+)
 
 // localFacts returns the state of the node's background tasks, disks and certificates.
 func (n *Node) localFacts() diagnosis.Local {
@@ -10,7 +12,7 @@ func (n *Node) localFacts() diagnosis.Local {
 	if n.publisher != nil {
 		local.Publisher = n.publisher.Failure()
 	}
-	if m := n.mount.Load(); m != nil {
+	if m := n.front.Mount(); m != nil {
 		local.UnseenWriters = m.UnseenWriters()
 	}
 

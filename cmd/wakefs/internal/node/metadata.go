@@ -9,9 +9,9 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/backup"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/metarouter"
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/peers"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/scrub"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
 )
 
@@ -79,7 +79,7 @@ func (n *Node) openRouter(ctx context.Context) error {
 	if err := n.fence.CheckClone(ctx); err != nil { // the membership list is current only now
 		return err
 	}
-	err = n.trust.Enroll(ctx, peers.HostName(), n.peers.Addr(), n.meta.Name())
+	err = n.trust.Enroll(ctx, wire.HostName(), n.peers.Addr(), n.meta.Name())
 	if fs.KindOf(err) == fs.KindNoSpace && !n.router.Others() {
 		n.log.Warn("the metadata disk is full: no other node can join", "err", err)
 		return nil

@@ -42,7 +42,6 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/functions"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/grants"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/health"
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/lifecycle"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/metarouter"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/metrics"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/offsite"
@@ -51,11 +50,13 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/lifecycle"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/mount/account"
+	"github.com/wakefs/wakefs/mount/frontend"
 	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/run/imagekeeper"
@@ -109,7 +110,7 @@ type Node struct {
 	grace    *backup.Grace
 
 	// The files.
-	frontend
+	front      frontend.Frontend
 	sharing    sharing
 	mountGroup *lifecycle.Group // the mount's session, which Close ends first
 
@@ -174,10 +175,10 @@ func open(ctx context.Context, cfg Config, env environment, log *slog.Logger) (*
 		cfg.Mount = datadir.Abs(cfg.Mount)
 	}
 	n := newNode(cfg, env, log)
-	if err := n.dialKeeper(ctx, cfg.Keeper, cfg.Mount, n.log); err != nil {
+	if err := n.front.DialKeeper(ctx, cfg.Keeper, cfg.Mount, n.log); err != nil {
 		return nil, errors.Join(err, n.Close(context.WithoutCancel(ctx)))
 	}
-	ctx = n.startContext(ctx)
+	ctx = n.front.StartContext(ctx)
 	for _, step := range []func(context.Context) error{
 		n.openData,
 		n.checkMountPoint,
@@ -204,7 +205,7 @@ func open(ctx context.Context, cfg Config, env environment, log *slog.Logger) (*
 		n.openWeb,
 	} {
 		if err := step(ctx); err != nil {
-			n.keepInherited()
+			n.front.KeepInherited()
 			return nil, errors.Join(exportPast(err), n.Close(context.WithoutCancel(ctx)))
 		}
 	}

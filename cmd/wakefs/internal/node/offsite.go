@@ -1,19 +1,16 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"sync"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/offsite"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/fs/wire"
 )
 
 // The range of the interval between the points of an off-site copy.
@@ -42,7 +39,7 @@ func (n *Node) fetchFromLeader(ctx context.Context, id fs.StripeID, off int, dst
 	}
 	leader := n.peers.Admin(addr)
 	defer leader.Close()
-	return offsite.FetchFrom(ctx, leader, id, off, dst)
+	return leader.FetchOffsite(ctx, id, off, dst)
 }
 
 // openOffsite starts the rounds and the refill, which wait until there is a copy.
@@ -95,36 +92,4 @@ func (c *OffsiteCopy) Restore(ctx context.Context, cfg *Config, o OffsiteRestore
 		return admin.OffsitePoint{}, err
 	}
 	return c.reader.Restore(ctx, cfg.Data, slots, offsite.RestoreOptions(o))
-}
-
-// A remoteFetcher reads the off-site copy for a client-only mount, through the leader.
-type remoteFetcher struct {
-	cluster *remoteMap
-	options wire.ClientOptions
-
-	mu    sync.Mutex
-	nodes map[string]*wire.Admin // by address
-}
-
-// fetch implements client.Stripes.Fetch.
-func (f *remoteFetcher) fetch(ctx context.Context, id fs.StripeID, off int, dst []byte) error {
-	return offsite.FetchFrom(ctx, f.node(cmp.Or(f.cluster.service.Addr(), f.cluster.named)), id, off, dst)
-}
-
-func (f *remoteFetcher) node(addr string) *wire.Admin {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.nodes[addr] == nil {
-		f.nodes[addr] = wire.NewAdmin(f.options, addr)
-	}
-	return f.nodes[addr]
-}
-
-func (f *remoteFetcher) close(context.Context) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, node := range f.nodes {
-		node.Close()
-	}
-	return nil
 }

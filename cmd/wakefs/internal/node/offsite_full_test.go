@@ -123,7 +123,7 @@ func TestOffsiteFullBucketDropsUploadBeforePoint(t *testing.T) {
 		s.start()
 
 		c.limitBucket(c.stored() - 1)
-		s.must(s.node.files.WriteFile(c.Context(), &fs.Cred{}, "/small", nil, 0o644))
+		s.must(s.node.front.Files().WriteFile(c.Context(), &fs.Cred{}, "/small", nil, 0o644))
 		time.Sleep(25 * time.Second)
 		s.sync()
 		for _, name := range c.objects("points/") {

@@ -302,22 +302,22 @@ func noiseOf(name string, size int) []byte {
 func (s *loneSite) write(names ...string) {
 	s.Helper()
 	for _, name := range names {
-		s.must(s.node.files.WriteFile(s.Context(), &fs.Cred{}, name, noiseOf(name, siteFile), 0o644))
+		s.must(s.node.front.Files().WriteFile(s.Context(), &fs.Cred{}, name, noiseOf(name, siteFile), 0o644))
 	}
 	s.must(s.node.meta.Drain(s.Context())) // so that none is a late stripe of the next round
 }
 
 // remove deletes a file, and gives the collector time.
 func (s *loneSite) remove(name string) {
-	_, err := s.node.files.Unlink(s.Context(), &fs.Cred{}, fs.RootIno, name[1:], false)
-	s.must(errors.Join(err, s.node.files.SyncAll(s.Context())))
+	_, err := s.node.front.Files().Unlink(s.Context(), &fs.Cred{}, fs.RootIno, name[1:], false)
+	s.must(errors.Join(err, s.node.front.Files().SyncAll(s.Context())))
 	time.Sleep(5 * time.Second)
 }
 
 func (s *loneSite) has(names ...string) *loneSite {
 	s.Helper()
 	for _, name := range names {
-		got, err := readFile(s.Context(), s.node.files, name)
+		got, err := readFile(s.Context(), s.node.front.Files(), name)
 		if err != nil || !bytes.Equal(got, noiseOf(name, siteFile)) {
 			s.Fatalf("%s on %s: %d bytes that differ, %v", name, s.cfg.Data, len(got), err)
 		}
@@ -327,7 +327,7 @@ func (s *loneSite) has(names ...string) *loneSite {
 
 func (s *loneSite) cannotRead(name string) error {
 	s.Helper()
-	_, err := readFile(s.Context(), s.node.files, name)
+	_, err := readFile(s.Context(), s.node.front.Files(), name)
 	if err == nil {
 		s.Fatalf("%s can be read on %s", name, s.cfg.Data)
 	}

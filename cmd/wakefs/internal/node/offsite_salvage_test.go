@@ -19,7 +19,7 @@ import (
 // writeAt changes a part of a file, in a commit of its own.
 func (s *loneSite) writeAt(name string, off int, data []byte) {
 	s.Helper()
-	h, _, err := s.node.files.Open(s.Context(), &fs.Cred{}, s.inodeOf(name), client.Write)
+	h, _, err := s.node.front.Files().Open(s.Context(), &fs.Cred{}, s.inodeOf(name), client.Write)
 	s.must(err)
 	s.must(h.WriteAt(s.Context(), data, int64(off), false))
 	s.must(h.Flush(s.Context()))
@@ -28,7 +28,7 @@ func (s *loneSite) writeAt(name string, off int, data []byte) {
 
 func (s *loneSite) inodeOf(name string) fs.Ino {
 	s.Helper()
-	a, err := s.node.files.Resolve(s.Context(), name, true)
+	a, err := s.node.front.Files().Resolve(s.Context(), name, true)
 	s.must(err)
 	return a.Ino
 }
@@ -36,7 +36,7 @@ func (s *loneSite) inodeOf(name string) fs.Ino {
 // writeFragmented is write in small pieces, of which some are inline and some in stripes.
 func (s *loneSite) writeFragmented(name string) {
 	const small, both = 5 << 10, 30 << 10
-	s.must(s.node.files.WriteFile(s.Context(), &fs.Cred{}, name, nil, 0o644))
+	s.must(s.node.front.Files().WriteFile(s.Context(), &fs.Cred{}, name, nil, 0o644))
 	data := noiseOf(name, siteFile)
 	for off := 0; off < siteFile; off += both {
 		s.writeAt(name, off, data[off:off+small])
@@ -57,7 +57,7 @@ func (s *loneSite) compact(name string) {
 
 func (s *loneSite) holds(name string, want []byte) {
 	s.Helper()
-	got, err := readFile(s.Context(), s.node.files, name)
+	got, err := readFile(s.Context(), s.node.front.Files(), name)
 	if err != nil || !bytes.Equal(got, want) {
 		s.Fatalf("%s on %s: %d bytes that differ, %v", name, s.cfg.Data, len(got), err)
 	}
@@ -95,7 +95,7 @@ func loseMovedData(c *scenario, history bool) {
 	s.start().writeFragmented("/log")
 	var small []fs.Ino
 	for _, name := range []string{"/first", "/changed", "/last"} {
-		c.must(s.node.files.WriteFile(c.Context(), &fs.Cred{}, name, noiseOf(name, 9000), 0o644))
+		c.must(s.node.front.Files().WriteFile(c.Context(), &fs.Cred{}, name, noiseOf(name, 9000), 0o644))
 		small = append(small, s.inodeOf(name))
 	}
 	c.must(s.set(newCopyAt(mainURL, time.Hour)))

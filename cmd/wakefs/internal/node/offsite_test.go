@@ -284,7 +284,7 @@ func TestOffsiteSendsWhatOnlySeemsLost(t *testing.T) {
 	runScenario(t, func(c *scenario) {
 		s := c.copiedSite(time.Hour)
 		s.write("/a")
-		a, err := s.node.files.Resolve(c.Context(), "/a", true)
+		a, err := s.node.front.Files().Resolve(c.Context(), "/a", true)
 		c.must(err)
 		_, extents, err := s.node.session.Extents(c.Context(), a.Ino, 0, 1)
 		c.must(err)
@@ -453,7 +453,9 @@ const lateFile = 16 << 20
 func (s *loneSite) syncWithLateFile(meanwhile func()) error {
 	s.write("/early")
 	steps := []func(){
-		func() { s.must(s.node.files.WriteFile(s.Context(), &fs.Cred{}, "/late", noiseOf("", lateFile), 0o644)) },
+		func() {
+			s.must(s.node.front.Files().WriteFile(s.Context(), &fs.Cred{}, "/late", noiseOf("", lateFile), 0o644))
+		},
 		meanwhile,
 	}
 	s.bucket.intercept(func(request string) error {
@@ -471,7 +473,7 @@ func TestOffsiteHoldsLateStripes(t *testing.T) {
 	runScenario(t, func(c *scenario) {
 		s := c.copiedSite(time.Hour)
 		c.must(s.syncWithLateFile(func() { s.remove("/late") }))
-		got, err := readFile(c.Context(), c.restored(1, OffsiteRestore{Browse: true}).node.files, "/late")
+		got, err := readFile(c.Context(), c.restored(1, OffsiteRestore{Browse: true}).node.front.Files(), "/late")
 		if err != nil || !bytes.Equal(got, noiseOf("", lateFile)) {
 			c.Errorf("the point has %d bytes that differ, %v", len(got), err)
 		}
@@ -491,7 +493,7 @@ func TestOffsiteHoldGivesWayToWriters(t *testing.T) {
 		free := s.reports().Free
 		err := s.syncWithLateFile(func() {
 			s.remove("/late")
-			c.must(s.node.files.WriteFile(c.Context(), &fs.Cred{}, "/fill", bytes.Repeat([]byte{1}, int(free-1<<20)), 0o644))
+			c.must(s.node.front.Files().WriteFile(c.Context(), &fs.Cred{}, "/fill", bytes.Repeat([]byte{1}, int(free-1<<20)), 0o644))
 		})
 		c.refused(err, "deleted before it was sent")
 		s.remove("/fill")

@@ -56,10 +56,10 @@ func TestReopenMillionShards(t *testing.T) {
 	for len(n.scrubber.Unchecked()) > 0 {
 		start := time.Now()
 		name, content := fmt.Sprint("/new", len(took)), bytes.Repeat([]byte{byte(len(took))}, 1<<20)
-		must(n.files.WriteFile(ctx, &fs.Cred{}, name, content, 0o644))
-		a, err := n.files.Resolve(ctx, name, true)
+		must(n.front.Files().WriteFile(ctx, &fs.Cred{}, name, content, 0o644))
+		a, err := n.front.Files().Resolve(ctx, name, true)
 		must(err)
-		got, err := n.files.ReadFile(ctx, a.Ino, 1<<20)
+		got, err := n.front.Files().ReadFile(ctx, a.Ino, 1<<20)
 		must(err)
 		if !bytes.Equal(got, content) {
 			t.Fatalf("%s has the wrong content", name)
@@ -75,10 +75,10 @@ func TestReopenMillionShards(t *testing.T) {
 
 // writeTinyStripes creates a sparse file of stripes that have one byte each.
 func writeTinyStripes(ctx context.Context, n *Node, name string, count int) error {
-	if err := n.files.WriteFile(ctx, &fs.Cred{}, name, nil, 0o644); err != nil {
+	if err := n.front.Files().WriteFile(ctx, &fs.Cred{}, name, nil, 0o644); err != nil {
 		return err
 	}
-	a, err := n.files.Resolve(ctx, name, true)
+	a, err := n.front.Files().Resolve(ctx, name, true)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"gopkg.in/natefinch/lumberjack.v2"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/mount/s3"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -27,15 +28,15 @@ type S3Config struct {
 func (c *S3Config) validate() error {
 	switch {
 	case c.Listen == "" && c.URL != "":
-		return badConfig("--s3-url needs --s3, such as --s3 127.0.0.1:9000")
+		return fs.BadConfig("--s3-url needs --s3, such as --s3 127.0.0.1:9000")
 	case c.URL != "" && !validURL(c.URL, false):
-		return badConfig("--s3-url %s: need a URL without a path, such as https://s3.example.com", c.URL)
+		return fs.BadConfig("--s3-url %s: need a URL without a path, such as https://s3.example.com", c.URL)
 	case c.Listen == "" && *c != S3Config{}:
-		return badConfig("--s3-cert, --s3-cert-key, --s3-domain and --s3-log need --s3, such as --s3 127.0.0.1:9000")
+		return fs.BadConfig("--s3-cert, --s3-cert-key, --s3-domain and --s3-log need --s3, such as --s3 127.0.0.1:9000")
 	case (c.Cert == "") != (c.CertKey == ""):
-		return badConfig("--s3-cert and --s3-cert-key go together: give both, or neither")
+		return fs.BadConfig("--s3-cert and --s3-cert-key go together: give both, or neither")
 	case strings.ContainsAny(c.Domain, ":/*") || strings.HasPrefix(c.Domain, "."):
-		return badConfig("--s3-domain %s: need only a host name, such as s3.example.com", c.Domain)
+		return fs.BadConfig("--s3-domain %s: need only a host name, such as s3.example.com", c.Domain)
 	}
 	return checkAddress("s3", c.Listen, "an address of this machine and a port, such as 127.0.0.1:9000")
 }
@@ -109,7 +110,7 @@ func (n *Node) openAccessLog() (*slog.Logger, error) {
 		_, err = file.Write(nil) // opens it
 	}
 	if err != nil {
-		return nil, badConfig("--s3-log %s: %w", name, err)
+		return nil, fs.BadConfig("--s3-log %s: %w", name, err)
 	}
 	n.group.OnClose("the log of S3 requests", func(context.Context) error { return file.Close() })
 	return slog.New(slog.NewJSONHandler(file, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {

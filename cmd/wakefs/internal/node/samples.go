@@ -32,14 +32,14 @@ func (c *Config) checkSamples() error {
 	known := sampleNames(examples.Library())
 	for _, name := range c.Sample {
 		if !slices.Contains(known, name) {
-			return badConfig("--sample %s: there is no such sample%s; there are %s",
+			return fs.BadConfig("--sample %s: there is no such sample%s; there are %s",
 				name, script.DidYouMean(name, known), strings.Join(known, ", "))
 		}
 	}
 	for _, s := range c.WantedSamples() {
 		params, _ := script.Params(s.Name, s.Files()) // the samples are valid
 		if i := slices.IndexFunc(params, func(p funcapi.Param) bool { return p.Required }); i >= 0 {
-			return badConfig("--sample %s: it has no default for %s; start the node without it, "+
+			return fs.BadConfig("--sample %s: it has no default for %s; start the node without it, "+
 				"and run `wakefs function install %[1]s --set %[2]s=VALUE`", s.Name, params[i].Name)
 		}
 	}
@@ -53,7 +53,7 @@ func (n *Node) SkippedSamples() []string { return n.skippedSamples }
 // installSamples creates the folder that each wanted sample watches, and its missing scripts.
 func (n *Node) installSamples(ctx context.Context, owner *fs.Cred) error {
 	exists := func(name string) bool {
-		_, err := n.files.Resolve(ctx, deploy.Dir+"/"+name, true)
+		_, err := n.front.Files().Resolve(ctx, deploy.Dir+"/"+name, true)
 		return err == nil
 	}
 	for _, s := range n.cfg.WantedSamples() {
@@ -65,7 +65,7 @@ func (n *Node) installSamples(ctx context.Context, owner *fs.Cred) error {
 			continue
 		}
 		if len(s.Folders) > 0 {
-			if _, err := n.files.MkdirAll(ctx, owner, s.Folders[0], 0o755); err != nil {
+			if _, err := n.front.Files().MkdirAll(ctx, owner, s.Folders[0], 0o755); err != nil {
 				return err
 			}
 		}
@@ -83,8 +83,8 @@ func (n *Node) installSamples(ctx context.Context, owner *fs.Cred) error {
 
 func (n *Node) installScript(ctx context.Context, owner *fs.Cred, name string, source []byte) error {
 	path := deploy.Dir + "/" + name
-	if _, err := n.files.Resolve(ctx, path, true); err == nil {
+	if _, err := n.front.Files().Resolve(ctx, path, true); err == nil {
 		return nil // the user may have edited it
 	}
-	return n.files.WriteFile(ctx, owner, path, source, 0o644)
+	return n.front.Files().WriteFile(ctx, owner, path, source, 0o644)
 }

@@ -91,7 +91,7 @@ func (n *Node) openWire(context.Context) error {
 	}
 	serve(l)
 	if n.listener != nil {
-		serve(n.trust.Listener(n.listener, loopback(n.cfg.Listen)))
+		serve(n.trust.Listener(n.listener, wire.IsLoopback(n.cfg.Listen)))
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func (n *Node) markStarted() {
 	n.api.Bind(api.Parts{
 		Version: n.version, Started: n.started, MountPoint: n.cfg.Mount, Data: n.cfg.Data, Dir: n.dir,
 		Meta: n.meta, Session: n.session, Router: n.router, Peers: n.peers, Trust: n.trust,
-		Files: n.files, Servers: n.servers, Janitor: n.janitor.Load(), Scrubber: n.scrubber, Repair: &n.repair,
+		Files: n.front.Files(), Servers: n.servers, Janitor: n.janitor.Load(), Scrubber: n.scrubber, Repair: &n.repair,
 		Functions: &n.functions, User: n.user(), Output: n.output, Sandbox: n.pool.Layers, Programs: n.programStatus,
 		LookForImages: n.images.Look,
 		S3Keys:        n.s3.keys, S3Endpoint: n.s3.url, Console: n.web.links, Clock: n.clock, Log: n.log,

@@ -68,9 +68,9 @@ func severalMounts(sessions []fs.SessionInfo, name string) bool {
 
 func (n *Node) setSharedLocked(shared bool) {
 	was := n.sharing.shared.Swap(shared)
-	if m := n.frontend.mount.Load(); m != nil && shared && !was {
+	if m := n.front.Mount(); m != nil && shared && !was {
 		m.Changed(fs.Change{}) // invalidate what the kernel cached with a long TTL
-		n.sharing.mu.committed = n.files.WriteBackNow()
+		n.sharing.mu.committed = n.front.Files().WriteBackNow()
 	}
 }
 

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/mount/frontend"
 )
 
 // How long a stopping node waits for its peers, which may be stopping too.
 const (
-	flushWait        = 15 * time.Second // to flush its buffers
-	sessionCloseWait = 5 * time.Second  // to close the mount's session, while any peer is reachable
+	sessionCloseWait = 5 * time.Second // to close the mount's session, while any peer is reachable
 )
 
 // How long a stopping node waits for itself.
@@ -26,7 +26,7 @@ const (
 // Close stops the node: first the sources of work, then the background goroutines, then the parts
 // they use, in reverse order of opening. It returns all errors.
 func (n *Node) Close(ctx context.Context) error {
-	defer n.closeKeeper()
+	defer n.front.CloseKeeper()
 	n.health.MarkStopping()
 	logging, endLogging := context.WithCancel(context.WithoutCancel(ctx))
 	defer endLogging()
@@ -94,12 +94,12 @@ func (n *Node) logSlowStop(ctx context.Context) {
 func (n *Node) flush(ctx context.Context) error {
 	wait, cause := loneFlushWait, "the disks take no data"
 	if n.router != nil && n.router.Others() {
-		wait, cause = flushWait, "the other nodes are unreachable"
+		wait, cause = frontend.FlushWait, "the other nodes are unreachable"
 	}
 	flushCtx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	err := n.frontend.close(flushCtx)
-	if err != nil && !n.paused && flushCtx.Err() != nil && ctx.Err() == nil {
+	err := n.front.Close(flushCtx)
+	if err != nil && !n.front.Paused() && flushCtx.Err() != nil && ctx.Err() == nil {
 		return fmt.Errorf("%s, so the last writes that were not synced are lost: %w", cause, err)
 	}
 	return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/frontend"
 )
 
 // TestAddedSpaceCanBeWritten fills a cluster, and gives it one more disk. A stripe needs two.
@@ -98,7 +99,7 @@ func TestCopiesLeaveRoomForFiles(t *testing.T) {
 			}
 		}
 		c.must("writing beside the copies", c.writeFile(2<<20))
-		time.Sleep(2 * heartbeatInterval)
+		time.Sleep(2 * frontend.Heartbeat)
 		st, _ := ask[admin.Status](c.operator, "status", struct{}{})
 		if !strings.Contains(fmt.Sprint(st.Remarks), "copies of the metadata take") {
 			c.fatalf("the status does not name the copies: %q", st.Remarks)

@@ -77,7 +77,7 @@ func numberOf(e wake.Event) int {
 // dropFiles wakes the function once for each unit.
 func dropFiles(s *meteredSite, n int) {
 	for i := range n {
-		s.must(s.node.files.WriteFile(s.Context(), &fs.Cred{}, fmt.Sprint("/in/", i), []byte("x"), 0o644))
+		s.must(s.node.front.Files().WriteFile(s.Context(), &fs.Cred{}, fmt.Sprint("/in/", i), []byte("x"), 0o644))
 		time.Sleep(unitTime)
 	}
 	s.awaitCalls(n)
@@ -102,7 +102,7 @@ func fileAway(c *wake.Context, e wake.Event) error {
 
 // dropArchive wakes the function once, for all units.
 func dropArchive(s *meteredSite, n int) {
-	s.must(s.node.files.WriteFile(s.Context(), &fs.Cred{}, fmt.Sprint("/in/", n), []byte("x"), 0o644))
+	s.must(s.node.front.Files().WriteFile(s.Context(), &fs.Cred{}, fmt.Sprint("/in/", n), []byte("x"), 0o644))
 	s.awaitCalls(1)
 }
 
@@ -188,7 +188,7 @@ func commitToSQLite(s *meteredSite, n int) {
 // check compares the files with the results.
 func (p *growthPattern) check(s *meteredSite, n int) {
 	for name, want := range p.results(n) {
-		if got, err := readFile(s.Context(), s.node.files, name); err != nil || !bytes.Equal(got, want) {
+		if got, err := readFile(s.Context(), s.node.front.Files(), name); err != nil || !bytes.Equal(got, want) {
 			s.Fatalf("%s has %d bytes that differ from the %d that were written: %v", name, len(got), len(want), err)
 		}
 	}

@@ -61,7 +61,7 @@ func (s *meteredSite) start() {
 	s.must(err)
 
 	for _, dir := range []string{"/in", "/out"} {
-		_, err := s.node.files.MkdirAll(s.Context(), &fs.Cred{}, dir, 0o777)
+		_, err := s.node.front.Files().MkdirAll(s.Context(), &fs.Cred{}, dir, 0o777)
 		s.must(err)
 	}
 	time.Sleep(5 * time.Second) // the work of the start is no pattern's
@@ -178,7 +178,7 @@ func (s *meteredSite) await(what string, done func() bool) {
 
 func (s *meteredSite) deploy() {
 	script := scriptWith("on arrive /in/*", "concurrency 1", "budget ops=1000000")
-	s.must(s.node.files.WriteFile(s.Context(), &fs.Cred{}, "/triggers/f.go", script, 0o644))
+	s.must(s.node.front.Files().WriteFile(s.Context(), &fs.Cred{}, "/triggers/f.go", script, 0o644))
 	s.await("the function", func() bool { return s.function().State == admin.StateLive })
 }
 
@@ -213,19 +213,19 @@ func (s *meteredSite) undo(q admin.UndoRequest) {
 }
 
 func (s *meteredSite) inode(name string) fs.Ino {
-	a, err := s.node.files.Resolve(s.Context(), name, true)
+	a, err := s.node.front.Files().Resolve(s.Context(), name, true)
 	s.must(err)
 	return a.Ino
 }
 
 // create creates a file in /out.
 func (s *meteredSite) create(name string, flags client.OpenFlags) *client.Handle {
-	h, _, err := s.node.files.Create(s.Context(), &fs.Cred{}, s.inode("/out"), name, 0o644, 0, flags)
+	h, _, err := s.node.front.Files().Create(s.Context(), &fs.Cred{}, s.inode("/out"), name, 0o644, 0, flags)
 	s.must(err)
 	return h
 }
 
 func (s *meteredSite) unlink(name string) {
-	_, err := s.node.files.Unlink(s.Context(), &fs.Cred{}, s.inode(path.Dir(name)), path.Base(name), false)
+	_, err := s.node.front.Files().Unlink(s.Context(), &fs.Cred{}, s.inode(path.Dir(name)), path.Base(name), false)
 	s.must(err)
 }

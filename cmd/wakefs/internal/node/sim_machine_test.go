@@ -16,11 +16,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
+	remote "github.com/wakefs/wakefs/fs/node"
+
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/nodefile"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -121,9 +123,9 @@ var processDir = regexp.MustCompile(`/sim/\d+`)
 // relocate changes the paths in node.json to those of a new process. Real processes would all see
 // the same paths, but here a killed one or a clone must not reach the disks of another.
 func (x *machine) relocate(dir string) {
-	b, err := disk.ReadFile(x.data, datadir.LayoutFile, 1<<20)
+	b, err := disk.ReadFile(x.data, nodefile.Name, 1<<20)
 	if err == nil {
-		err = disk.WriteFile(x.data, datadir.LayoutFile, processDir.ReplaceAll(b, []byte(dir)))
+		err = disk.WriteFile(x.data, nodefile.Name, processDir.ReplaceAll(b, []byte(dir)))
 	}
 	if fs.KindOf(err) != fs.KindNotFound {
 		x.s.must("changing the paths of "+x.addr, err)
@@ -169,13 +171,12 @@ func (x *machine) environment(p *process) environment {
 				return dial(context.WithValue(ctx, processKey{}, p), addr)
 			}
 		},
-		newPool:            func(worker.Options) pool { return inProcess{x.s.handler, x.programs} },
-		openLog:            func(string) (*calllog.Log, error) { return calllog.OpenLog("") },
-		dialBucket:         x.bucketDialer(p),
-		cachesWithoutMount: true,
-		tuneMeta:           x.s.tuneMeta,
-		tuneChunks:         x.s.tuneChunks,
-		window:             x.s.window,
+		newPool:    func(worker.Options) pool { return inProcess{x.s.handler, x.programs} },
+		openLog:    func(string) (*calllog.Log, error) { return calllog.OpenLog("") },
+		dialBucket: x.bucketDialer(p),
+		tuneMeta:   x.s.tuneMeta,
+		tuneChunks: x.s.tuneChunks,
+		window:     x.s.window,
 	}
 }
 
@@ -209,14 +210,18 @@ func (x *machine) start(join, token string) error {
 			p.release()
 			return err
 		}
-		p.node, p.files, p.close = n, n.files, n.Close
+		p.node, p.files, p.close = n, n.front.Files(), n.Close
 	} else {
-		a, err := attach(p.ctx, AttachConfig{Addr: x.attachTo, Token: token, State: x.state}, x.environment(p), log)
+		env := x.environment(p)
+		a, err := remote.Attach(p.ctx, remote.AttachConfig{
+			Addr: x.attachTo, Token: token, State: x.state,
+			Simulation: &remote.Simulation{Clock: env.clock, Dialer: env.dialer},
+		}, log)
 		if err != nil {
 			p.release()
 			return err
 		}
-		p.files, p.close = a.files, a.Close
+		p.files, p.close = a.Files(), a.Close
 	}
 	x.proc.Store(p)
 	return nil

@@ -25,7 +25,7 @@ type FirstConfig struct {
 
 func (c *FirstConfig) validate() error {
 	if c.Admin != "" && c.AdminPasswordFile == "" {
-		return badConfig("--first-admin needs --first-admin-password-file")
+		return fs.BadConfig("--first-admin needs --first-admin-password-file")
 	}
 	return nil
 }
@@ -91,12 +91,12 @@ func (n *Node) addFirstAdministrator(ctx context.Context, cfg *FirstConfig) erro
 		err = account.CheckPassword(string(text))
 	}
 	if err != nil {
-		return badConfig("--first-admin-password-file %s: %w", cfg.AdminPasswordFile, err)
+		return fs.BadConfig("--first-admin-password-file %s: %w", cfg.AdminPasswordFile, err)
 	}
 	name := cmp.Or(cfg.Admin, "admin")
 	err = n.users.AddFirstAdministrator(ctx, name, account.HashPassword(string(text)))
 	if fs.KindOf(err) == fs.KindInvalid {
-		return badConfig("--first-admin %s: %w", name, err)
+		return fs.BadConfig("--first-admin %s: %w", name, err)
 	}
 	return err
 }
@@ -104,11 +104,11 @@ func (n *Node) addFirstAdministrator(ctx context.Context, cfg *FirstConfig) erro
 func (n *Node) addFirstKeys(ctx context.Context, file string) error {
 	keys, err := readKeys(file, n.user())
 	if err != nil {
-		return badConfig("--first-s3-keys-file %s: %w", file, err)
+		return fs.BadConfig("--first-s3-keys-file %s: %w", file, err)
 	}
 	err = n.users.AddFirstKeys(ctx, keys)
 	if kind := fs.KindOf(err); kind == fs.KindInvalid || kind == fs.KindExists {
-		return badConfig("--first-s3-keys-file %s: %w", file, err)
+		return fs.BadConfig("--first-s3-keys-file %s: %w", file, err)
 	}
 	return err
 }

@@ -7,7 +7,9 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/api"
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/wire"
 )
 
 // WebConfig holds the settings of a node's console.
@@ -27,7 +29,7 @@ func (c *WebConfig) proxies() (networks []netip.Prefix, err error) {
 			network, err = addr.Unmap().Prefix(addr.Unmap().BitLen())
 		}
 		if err != nil || network.Bits() == 0 {
-			return nil, badConfig("--web-proxies %s: need the proxy's IP address or network, such as 10.0.0.2", text)
+			return nil, fs.BadConfig("--web-proxies %s: need the proxy's IP address or network, such as 10.0.0.2", text)
 		}
 		networks = append(networks, network)
 	}
@@ -40,17 +42,17 @@ func (c *WebConfig) validate() error {
 	case err != nil:
 		return err
 	case c.Listen == "" && c.URL+c.Proxies+c.UserHeader != "":
-		return badConfig("--web-url, --web-proxies and --web-user-header need --web, such as --web 127.0.0.1:7480")
+		return fs.BadConfig("--web-url, --web-proxies and --web-user-header need --web, such as --web 127.0.0.1:7480")
 	case c.URL != "" && !validURL(c.URL, true):
-		return badConfig("--web-url %s: need a URL such as https://example.com/files", c.URL)
+		return fs.BadConfig("--web-url %s: need a URL such as https://example.com/files", c.URL)
 	case c.UserHeader != "" && len(proxies) == 0:
-		return badConfig("--web-user-header needs --web-proxies, the addresses that may send that header")
+		return fs.BadConfig("--web-user-header needs --web-proxies, the addresses that may send that header")
 	case strings.ContainsAny(c.UserHeader, ": "):
-		return badConfig("--web-user-header %s: need only a header's name, such as Remote-User", c.UserHeader)
+		return fs.BadConfig("--web-user-header %s: need only a header's name, such as Remote-User", c.UserHeader)
 	case c.Listen == "" && *c != WebConfig{}:
-		return badConfig("--web-cert and --web-cert-key need --web, such as --web 127.0.0.1:7480")
+		return fs.BadConfig("--web-cert and --web-cert-key need --web, such as --web 127.0.0.1:7480")
 	case (c.Cert == "") != (c.CertKey == ""):
-		return badConfig("--web-cert and --web-cert-key go together: give both, or neither")
+		return fs.BadConfig("--web-cert and --web-cert-key go together: give both, or neither")
 	}
 	return checkAddress("web", c.Listen, "an address of this machine and a port, such as 127.0.0.1:7480")
 }
@@ -66,7 +68,7 @@ func (n *Node) listenWeb(context.Context) error {
 	if cfg.Listen == "" {
 		return nil
 	}
-	if cfg.Cert == "" && !loopback(cfg.Listen) {
+	if cfg.Cert == "" && !wire.IsLoopback(cfg.Listen) {
 		n.log.Warn("the console is served without TLS, so the network can read its logins; see --web-cert", "addr", cfg.Listen)
 	}
 	n.web.url = strings.TrimSuffix(cfg.URL, "/")

@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/peers"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/wire"
 )
 
 // This file has the calls about disks that the leader serves.
@@ -169,7 +170,7 @@ func (h *diskHandlers) nameOf(node string) string {
 		}
 	}
 	if node == h.peers.Self() {
-		return peers.HostName()
+		return wire.HostName()
 	}
 	return node
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/peers"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
 )
 
@@ -113,7 +114,7 @@ func (h *diskHandlers) findNode(name string) (string, error) {
 		return name != o.ID && name != o.Name && name != o.Addr
 	})
 	switch {
-	case name == "" || name == h.peers.Self() || len(h.peers.Nodes()) == 0 && name == peers.HostName():
+	case name == "" || name == h.peers.Self() || len(h.peers.Nodes()) == 0 && name == wire.HostName():
 		return h.peers.Self(), nil
 	case len(found) == 0:
 		return "", fs.Errorf("node", fs.KindNotFound, name, "no such node; see `wakefs node list`")

@@ -15,6 +15,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/trust"
+	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers/dispatch"
 )
@@ -101,7 +102,7 @@ func (h *nodeHandlers) rows(
 			by[row.ID] = row
 		}
 		if s.Node() == h.peers.Self() && row.Addr == "" {
-			row.Name, row.Metadata = peers.HostName(), admin.MetaLeads
+			row.Name, row.Metadata = wire.HostName(), admin.MetaLeads
 		}
 		row.Disks++
 		row.Zone = s.Zone()

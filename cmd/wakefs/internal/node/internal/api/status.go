@@ -14,12 +14,12 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/diagnosis"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/disks"
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/peers"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
 )
 
@@ -272,7 +272,7 @@ func (h *statusHandlers) withoutLeader(st *admin.Status, reports map[string]*rep
 	st.Nodes = memberRows(h.reporter.peers.Nodes(), rolesOf(h.reporter.meta))
 	self := h.reporter.peers.Self()
 	if !slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.ID == self }) {
-		single := admin.Node{ID: self, Name: peers.HostName(), State: admin.NodeOK, Metadata: admin.MetaVotes}
+		single := admin.Node{ID: self, Name: wire.HostName(), State: admin.NodeOK, Metadata: admin.MetaVotes}
 		st.Nodes = append(st.Nodes, single)
 	}
 	for i := range st.Nodes {

@@ -19,6 +19,7 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/fencing"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/nodefile"
 	"github.com/wakefs/wakefs/meta"
 )
 
@@ -79,7 +80,8 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 		return err
 	}
 	l = datadir.Layout{
-		Version: datadir.Version, System: c.System, SweepAfter: l.SweepAfter, GivenUp: givenUp, Alone: true, Others: others,
+		Header:     nodefile.Header{Version: nodefile.Version, System: c.System},
+		SweepAfter: l.SweepAfter, GivenUp: givenUp, Alone: true, Others: others,
 		Added: l.Added, Removed: l.Removed,
 	}
 	for i := range slots {

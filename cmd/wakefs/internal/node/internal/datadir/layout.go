@@ -13,7 +13,6 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"fmt"
 	iofs "io/fs"
 	"path/filepath"
 	"slices"
@@ -21,22 +20,16 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/nodefile"
 )
-
-// Version is the format version of the data directory.
-const Version = 1
-
-// LayoutFile is the name of the layout in the data directory.
-const LayoutFile = "node.json"
 
 // Layout is the content of node.json.
 type Layout struct {
-	Version int         `json:"version"`
-	System  fs.SystemID `json:"system,omitempty"` // empty if created before file systems had IDs
+	nodefile.Header
+
 	// folders, absolute or relative to the data directory
 	Disks []string `json:"disks"`
-	UUIDs []string `json:"uuids"`          // UUIDs of the chunk servers in Disks
-	Node  string   `json:"node,omitempty"` // this node's ID
+	UUIDs []string `json:"uuids"` // UUIDs of the chunk servers in Disks
 	// address of the node that this one joined; empty for the first node
 	Home   []string `json:"home,omitempty"`
 	Fresh  bool     `json:"fresh,omitempty"`  // admitted, but has not completed a start since
@@ -68,37 +61,9 @@ func (l *Layout) uuidOf(folder string) string {
 }
 
 // Load reads node.json. If there is none, it returns the layout of a new node.
-func Load(data string) (Layout, error) {
-	var l Layout
-	b, err := readLayoutFile(data)
-	if fs.KindOf(err) == fs.KindNotFound {
-		return Layout{Version: Version}, nil
-	}
-	if fs.KindOf(err) == fs.KindAccess {
-		return l, fmt.Errorf("the data directory %s belongs to another user: "+
-			"run this as that user, as root, or with another --data", data)
-	}
-	if err != nil {
-		return l, fmt.Errorf("%s: %w", filepath.Join(data, LayoutFile), err)
-	}
-	if err := json.Unmarshal(b, &l); err != nil {
-		return l, fmt.Errorf("%s is damaged (%w): put a copy of it back, or move the data directory away and "+
-			"let the node rejoin its cluster or, if it has none, run `wakefs restore`", filepath.Join(data, LayoutFile), err)
-	}
-	if l.Version > Version {
-		return l, fmt.Errorf("%s was created by a newer wakefs (layout %d; this one supports %d): run that version",
-			data, l.Version, Version)
-	}
-	return l, nil
-}
-
-func readLayoutFile(data string) ([]byte, error) {
-	dir, err := disk.OpenDir(data)
-	if err != nil {
-		return nil, err
-	}
-	defer dir.Close() // nothing was written
-	return disk.ReadFile(dir, LayoutFile, 1<<20)
+func Load(data string) (l Layout, err error) {
+	err = nodefile.Load(data, &l)
+	return l, err
 }
 
 // Save writes node.json atomically.
@@ -107,7 +72,7 @@ func (l *Layout) Save(fsys disk.FS) error {
 	if err != nil {
 		return err
 	}
-	return disk.WriteFile(fsys, LayoutFile, append(b, '\n'))
+	return disk.WriteFile(fsys, nodefile.Name, append(b, '\n'))
 }
 
 // MetaDir returns the directory of the metadata within a data directory.
@@ -164,6 +129,6 @@ func SweepDeadline(now int64) time.Time {
 // Deleted reports whether the data directory of a running node has been deleted. The node keeps
 // working on its open files until it exits.
 func Deleted(data string) bool {
-	_, err := readLayoutFile(data)
+	_, err := nodefile.Read(data)
 	return fs.KindOf(err) == fs.KindNotFound
 }

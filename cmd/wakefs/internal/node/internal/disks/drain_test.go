@@ -8,9 +8,10 @@ import (
 
 	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/lifecycle"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/lifecycle"
+	"github.com/wakefs/wakefs/fs/nodefile"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
@@ -39,7 +40,7 @@ func startManager(t *testing.T) *Manager {
 	slots, err := datadir.Inspect("/sim", []string{"/sim/old"}, nil)
 	must(t, err)
 	m, layout, _, err := Open(ctx, Options{
-		Slots: slots, Layout: &datadir.Layout{Version: datadir.Version, Node: "node"}, Meta: session, Servers: servers,
+		Slots: slots, Layout: &datadir.Layout{Header: nodefile.Header{Version: nodefile.Version, Node: "node"}}, Meta: session, Servers: servers,
 		Group: group, Clock: func() int64 { return time.Now().UnixNano() }, Log: log, Released: func(string) {},
 		Tune: func(o *chunks.Options) { o.Segment.SegmentSize, o.Segment.Preallocate = 4<<20, 256<<10 },
 	})

@@ -16,9 +16,9 @@ import (
 	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/chunks/segment"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/lifecycle"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/lifecycle"
 )
 
 // Options are the arguments of Open.

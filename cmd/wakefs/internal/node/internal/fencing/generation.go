@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/nodefile"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
@@ -127,7 +128,7 @@ func (g *Guard) SetAside() error {
 	if err := g.dir.MkdirAll(to); err != nil {
 		return err
 	}
-	for _, name := range []string{"trust.json", datadir.LayoutFile} {
+	for _, name := range []string{"trust.json", nodefile.Name} {
 		if err := g.dir.Link(name, to+"/"+name); err != nil && fs.KindOf(err) != fs.KindNotFound {
 			return err
 		}

@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/lifecycle"
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/peers"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/lifecycle"
+	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/dispatch"
@@ -96,7 +96,7 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 	}
 	others := newRemoteNodes(&sv.o)
 	f.dispatcher = dispatch.NewDispatcher(dispatch.Options{
-		ID: sv.o.Peers.Self(), Name: sv.o.Peers.DisplayName(sv.o.Peers.Self(), peers.HostName(), sv.o.Peers.Addr()),
+		ID: sv.o.Peers.Self(), Name: sv.o.Peers.DisplayName(sv.o.Peers.Self(), wire.HostName(), sv.o.Peers.Addr()),
 		Options: run.Options{
 			Meta: runs, Stripes: sv.o.Stripes, Pool: sv.o.Pool, Clock: sv.o.Clock, Workers: sv.o.Workers,
 			Writing: sv.o.Writing, Accounts: sv.o.Accounts, HTTP: sv.o.HTTP, Secrets: f.secrets,

@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/lifecycle"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/peers"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/lifecycle"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/triggers/dispatch"
 	"github.com/wakefs/wakefs/triggers/run"

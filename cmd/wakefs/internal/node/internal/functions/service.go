@@ -15,12 +15,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/lifecycle"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/metarouter"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/peers"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/lifecycle"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy"

@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/lifecycle"
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/peers"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/lifecycle"
+	"github.com/wakefs/wakefs/fs/wire"
 )
 
 // closeWait is how long a node waits to close sessions that block no other node.
@@ -105,7 +105,7 @@ func (m *Sessions) Await(ctx context.Context, name string) (s fs.Meta, err error
 			return nil, m.fence.Err()
 		default:
 		}
-		if fs.Sleep(ctx, peers.RedialBackoff) != nil {
+		if fs.Sleep(ctx, wire.RedialBackoff) != nil {
 			return nil, err
 		}
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/offsite/repo"
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
 )
 
@@ -132,20 +131,4 @@ func (s *Service) ServeFetch(ctx context.Context, request []byte) ([]byte, error
 	}
 	data := make([]byte, length)
 	return data, s.Fetch(ctx, id, int(off), data)
-}
-
-// FetchFrom is Fetch by another node, as for a mount, which has no key.
-func FetchFrom(ctx context.Context, node *wire.Admin, id fs.StripeID, off int, dst []byte) error {
-	request := fs.AppendUint(nil, id)
-	request = fs.AppendUint(request, uint(off))
-	request = fs.AppendUint(request, uint(len(dst)))
-	data, err := node.Call(ctx, wire.Fetching, request)
-	if kind := fs.KindOf(err); kind == fs.KindUnsupported || kind == fs.KindPermission {
-		return fs.KindNotFound // the node runs an earlier release
-	}
-	if err == nil && len(data) != len(dst) {
-		return fs.Errorf("fetch", fs.KindCorrupt, "", "the node sent %d bytes instead of %d", len(data), len(dst))
-	}
-	copy(dst, data)
-	return err
 }

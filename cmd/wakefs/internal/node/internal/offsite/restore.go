@@ -15,6 +15,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/nodefile"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/meta"
 )
@@ -74,7 +75,7 @@ func prepare(dir disk.FS, data string, slots []datadir.Slot) error {
 		return err == nil
 	}
 	interrupted := exists(downloadDir)
-	if meta.Exists(datadir.MetaDir(data)) || !interrupted && (exists(trustFile) || exists(datadir.LayoutFile)) {
+	if meta.Exists(datadir.MetaDir(data)) || !interrupted && (exists(trustFile) || exists(nodefile.Name)) {
 		return fmt.Errorf("%s is the data directory of a file system; give an empty one with --data", data)
 	}
 	for _, s := range slots {
@@ -100,7 +101,7 @@ func CheckNoRestore(data string) error {
 }
 
 func removeUnfinished(dir disk.FS) error {
-	for _, name := range []string{trustFile, datadir.LayoutFile, downloadDir} {
+	for _, name := range []string{trustFile, nodefile.Name, downloadDir} {
 		if err := disk.RemoveAll(dir, name); err != nil {
 			return err
 		}
@@ -115,7 +116,7 @@ func (r *Reader) install(
 	startPhase(r.progress, "installing metadata", 0)
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails
-	layout := datadir.Layout{Version: datadir.Version, System: fs.SystemID(hex.EncodeToString(id[:])), Node: trust.NewID()}
+	layout := datadir.Layout{Header: nodefile.Header{Version: nodefile.Version, System: fs.SystemID(hex.EncodeToString(id[:])), Node: trust.NewID()}}
 	for _, s := range slots {
 		layout.Disks = append(layout.Disks, s.Folder)
 	}

@@ -12,18 +12,13 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"os"
 	"slices"
-	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/fs/wire"
 )
-
-// RedialBackoff bounds the delay between attempts to connect to a node.
-const RedialBackoff = 250 * time.Millisecond
 
 // A Set is the nodes of a cluster as one of them knows them. It is safe for concurrent use.
 type Set struct {
@@ -73,12 +68,6 @@ func (s *Set) DisplayName(id, name, addr string) string {
 		return fmt.Sprintf("%s (%s)", name, cmp.Or(addr, id))
 	}
 	return name
-}
-
-// HostName returns the name of this machine, or "".
-func HostName() string {
-	host, _ := os.Hostname() // only for display
-	return host
 }
 
 // Load describes a reachable node.

@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/peers"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
 )
 
@@ -86,7 +87,7 @@ func (sc *Scrubber) replicaOf(member string) *replica {
 		}
 	}
 	if member == sc.meta.Name() {
-		return &replica{member: member, name: peers.HostName()}
+		return &replica{member: member, name: wire.HostName()}
 	}
 	return &replica{member: member, name: member}
 }

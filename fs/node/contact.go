@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -11,10 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/peers"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/nodefile"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/fs/wire"
 )
@@ -40,26 +40,26 @@ func (cfg *AttachConfig) contact(ctx context.Context) (*contact, error) {
 		return c, nil
 	}
 	if _, _, err := net.SplitHostPort(cfg.Addr); err != nil {
-		return nil, badConfig("invalid address %s: expected a node's HOST:PORT or its data directory", cfg.Addr)
+		return nil, fs.BadConfig("invalid address %s: expected a node's HOST:PORT or its data directory", cfg.Addr)
 	}
 	if cfg.State == "" {
 		cfg.State = stateDir()
 	}
 	if cfg.Token == "" {
-		if loopback(cfg.Addr) && !trust.Remembers(cfg.State, cfg.Addr) {
+		if wire.IsLoopback(cfg.Addr) && !trust.Remembers(cfg.State, cfg.Addr) {
 			return c, nil
 		}
 		id, err := trust.Known(ctx, cfg.State, cfg.Addr)
-		if loopback(cfg.Addr) && fs.KindOf(err) == fs.KindPermission {
+		if wire.IsLoopback(cfg.Addr) && fs.KindOf(err) == fs.KindPermission {
 			return c, nil // another file system has the address now
 		}
 		return c.with(id), err
 	}
-	id, err := trust.Join(ctx, cfg.State, cfg.Addr, cfg.Token, peers.HostName())
+	id, err := trust.Join(ctx, cfg.State, cfg.Addr, cfg.Token, wire.HostName())
 	if err != nil || id.CameFrom(cfg.Token) || fs.KindOf(c.with(id).survey(ctx)) != fs.KindPermission {
 		return c.with(id), err
 	}
-	id, err = trust.Rejoin(ctx, cfg.State, cfg.Addr, cfg.Token, peers.HostName())
+	id, err = trust.Rejoin(ctx, cfg.State, cfg.Addr, cfg.Token, wire.HostName())
 	return c.with(id), err
 }
 
@@ -85,14 +85,14 @@ func withFirst(first string, others []string) []string {
 }
 
 func (c *contact) options() wire.ClientOptions {
-	return wire.ClientOptions{Dial: c.dial, Ping: remotePing, MaxBackoff: peers.RedialBackoff}
+	return wire.ClientOptions{Dial: c.dial, Ping: wire.RemotePing, MaxBackoff: wire.RedialBackoff}
 }
 
 // survey asks the cluster for the addresses of its nodes, and saves them.
 func (c *contact) survey(ctx context.Context) error {
 	service := wire.NewMetaClient(c.options(), c.addrs...)
 	defer service.Close()
-	s, err := service.OpenSession(ctx, "survey "+peers.HostName())
+	s, err := service.OpenSession(ctx, "survey "+wire.HostName())
 	if err != nil {
 		return err
 	}
@@ -163,8 +163,8 @@ func (c *contact) dialAny(ctx context.Context, _ string) (_ net.Conn, first erro
 // nodeIn returns the ID of the node in data, and the addresses of the other nodes. It returns
 // nothing if it cannot read them; connecting to the node's socket then reports why.
 func nodeIn(data string) (id string, others []string) {
-	l, err := datadir.Load(data)
-	if err != nil {
+	var l nodefile.Header
+	if err := nodefile.Load(data, &l); err != nil {
 		return "", nil
 	}
 	dir, err := disk.OpenDir(data)
@@ -181,8 +181,8 @@ func nodeIn(data string) (id string, others []string) {
 // can open the socket can also read the identity.
 func localDialer(data string) wire.Dialer {
 	own := sync.OnceValues(func() (*trust.Identity, error) {
-		l, err := datadir.Load(data)
-		if err != nil {
+		var l nodefile.Header
+		if err := nodefile.Load(data, &l); err != nil {
 			return nil, err
 		}
 		dir, err := disk.OpenDir(data)
@@ -211,6 +211,9 @@ func localDialer(data string) wire.Dialer {
 		return id.Dial(ctx, addr)
 	}
 }
+
+// StateDir returns the directory of this machine's credentials: State, or else the user's default.
+func (cfg AttachConfig) StateDir() string { return cmp.Or(cfg.State, stateDir()) }
 
 // stateDir returns the current user's directory for persistent state.
 func stateDir() string {

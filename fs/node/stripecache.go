@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/disk"
@@ -26,7 +26,7 @@ func (a *Attached) openCache(cfg *AttachConfig, o client.StripeCacheOptions) (*c
 		return cache, nil
 	}
 	kind := fs.KindOf(err)
-	if a.keeper.Inherited() || kind == fs.KindNoSpace || kind == fs.KindOther {
+	if a.front.Keeper().Inherited() || kind == fs.KindNoSpace || kind == fs.KindOther {
 		a.log.Warn("mounting without the cache; check its disk, and mount again", "cache", cfg.Cache, "err", err)
 		return nil, nil
 	}
@@ -41,7 +41,10 @@ func (a *Attached) openCacheIn(cfg *AttachConfig, o client.StripeCacheOptions) (
 	if cfg.CacheSize < client.MinStripeCache {
 		return nil, fs.Errorf(op, fs.KindInvalid, "", "its size must be at least %d bytes", client.MinStripeCache)
 	}
-	path := datadir.Abs(cfg.Cache)
+	path, err := filepath.Abs(cfg.Cache)
+	if err != nil {
+		return nil, err
+	}
 	if cfg.Dir != "" && glob.Within(path, cfg.Dir) {
 		return nil, fs.Errorf(op, fs.KindInvalid, "", "the mount would hide it; choose a folder on a local disk")
 	}

@@ -1,4 +1,4 @@
-package node
+package frontend
 
 import (
 	"context"
@@ -13,11 +13,12 @@ import (
 
 // A takeover has these steps, of which only the first runs if no mount is paused:
 //
-//  1. dialKeeper, before anything uses the mount point.
-//  2. resumeSession, as soon as there is a leader, where other mounts may wait for the locks.
-//  3. resumeMount, before the client releases orphans and before functions see files as closed.
+//  1. DialKeeper, before anything uses the mount point.
+//  2. ResumeSession, as soon as there is a leader, where other mounts may wait for the locks.
+//  3. ResumeMount, before the client releases orphans and before functions see files as closed.
 
-func (v *frontend) dialKeeper(ctx context.Context, socket, dir string, log *slog.Logger) (err error) {
+// DialKeeper connects to the keeper at socket, if that is not empty.
+func (v *Frontend) DialKeeper(ctx context.Context, socket, dir string, log *slog.Logger) (err error) {
 	if socket == "" {
 		return nil
 	}
@@ -29,18 +30,19 @@ func (v *frontend) dialKeeper(ctx context.Context, socket, dir string, log *slog
 	return err
 }
 
-// startContext returns the context for the rest of a start. A takeover outlasts ctx for a while,
+// StartContext returns the context for the rest of a start. A takeover outlasts ctx for a while,
 // because only it can store the writes that a crash has left in the keeper's memory.
-func (v *frontend) startContext(ctx context.Context) context.Context {
+func (v *Frontend) StartContext(ctx context.Context) context.Context {
 	if !v.keeper.Inherited() {
 		return ctx
 	}
 	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	context.AfterFunc(ctx, func() { time.AfterFunc(flushWait, cancel) })
+	context.AfterFunc(ctx, func() { time.AfterFunc(FlushWait, cancel) })
 	return later
 }
 
-func (v *frontend) resumeSession(ctx context.Context, service client.Resumer, name string, log *slog.Logger) (err error) {
+// ResumeSession continues the session of a paused mount, if there is one.
+func (v *Frontend) ResumeSession(ctx context.Context, service client.Resumer, name string, log *slog.Logger) (err error) {
 	if !v.keeper.Inherited() {
 		return nil
 	}
@@ -52,8 +54,8 @@ func (v *frontend) resumeSession(ctx context.Context, service client.Resumer, na
 	return err
 }
 
-// openSession returns the resumed session, or else one from open.
-func (v *frontend) openSession(ctx context.Context, open func() (fs.Meta, error)) (fs.Meta, error) {
+// OpenSession returns the resumed session, or else one from open.
+func (v *Frontend) OpenSession(ctx context.Context, open func() (fs.Meta, error)) (fs.Meta, error) {
 	if v.kept != nil {
 		return v.kept, nil
 	}
@@ -67,7 +69,8 @@ func (v *frontend) openSession(ctx context.Context, open func() (fs.Meta, error)
 	return v.kept, nil
 }
 
-func (v *frontend) resumeMount(ctx context.Context, o mount.Options) error {
+// ResumeMount serves a paused mount again, if there is one.
+func (v *Frontend) ResumeMount(ctx context.Context, o mount.Options) error {
 	if !v.keeper.Inherited() {
 		return nil
 	}
@@ -79,13 +82,13 @@ func (v *frontend) resumeMount(ctx context.Context, o mount.Options) error {
 
 // PauseOnClose makes Close leave the mount and its session to the next process, if a keeper has
 // them. The process must then exit.
-func (v *frontend) PauseOnClose() { v.pauses = true }
+func (v *Frontend) PauseOnClose() { v.pauses = true }
 
-// keepInherited is PauseOnClose for a process that has failed to start. A mount of its own ends.
-func (v *frontend) keepInherited() { v.pauses = v.keeper.Inherited() }
+// KeepInherited is PauseOnClose for a process that has failed to start. A mount of its own ends.
+func (v *Frontend) KeepInherited() { v.pauses = v.keeper.Inherited() }
 
 // pause reports whether the mount is left to the next process.
-func (v *frontend) pause() bool {
+func (v *Frontend) pause() bool {
 	if m := v.mount.Load(); m != nil {
 		return v.pauses && m.Pause()
 	}
@@ -98,12 +101,12 @@ const keepOpenWait = 2 * time.Second
 
 // closePaused is close after a successful pause. It stores the buffered writes, because there may
 // be no next process.
-func (v *frontend) closePaused(ctx context.Context) error {
+func (v *Frontend) closePaused(ctx context.Context) error {
 	defer v.keeper.Memory().Freeze()
 	if v.mount.Load() == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, flushWait)
+	ctx, cancel := context.WithTimeout(ctx, FlushWait)
 	defer cancel()
 	if err := v.files.SyncAll(ctx); err != nil {
 		return fmt.Errorf("the last writes are only in the keeper's memory; "+
@@ -116,22 +119,9 @@ func (v *frontend) closePaused(ctx context.Context) error {
 	return nil
 }
 
-// closeKeeper is the last step of a process. One that has paused its mount must exit instead.
-func (v *frontend) closeKeeper() {
+// CloseKeeper is the last step of a process. One that has paused its mount must exit instead.
+func (v *Frontend) CloseKeeper() {
 	if v.keeper != nil && (!v.paused || v.mount.Load() == nil) {
 		v.keeper.Close()
 	}
-}
-
-func (n *Node) resumeMountSession(ctx context.Context) error {
-	return n.resumeSession(ctx, n.router, n.mountName(), n.log)
-}
-
-// checkKeptMount replaces the probe that sends a request to the mount; see device.Conn.Keep.
-func (n *Node) checkKeptMount() error {
-	at, err := mount.At(n.cfg.Mount)
-	if err == nil && at == "" {
-		return fmt.Errorf("%s is no longer mounted", n.cfg.Mount)
-	}
-	return err
 }

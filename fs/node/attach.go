@@ -10,14 +10,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/lifecycle"
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/peers"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/lifecycle"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/mount"
+	"github.com/wakefs/wakefs/mount/frontend"
 )
 
 // AttachConfig configures a mount of a cluster that runs in other processes.
@@ -28,22 +27,31 @@ type AttachConfig struct {
 	// directory for this machine's credentials; empty for the user's default
 	State     string
 	Dir       string        // mount point; empty for none, see Attached.Files
-	Keeper    string        // as in Config
+	Keeper    string        // socket of the keeper; empty for none
 	Hides     bool          // allow a mount point that is not empty
 	Patience  time.Duration // timeout of requests while the cluster is unreachable; 0 for none
 	Relaxed   bool          // durability=fsync
 	Buffers   uint64        // limit of the write buffers in bytes; 0 for a share of Memory
-	Memory    uint64        // as in Config; 0 for DefaultMountMemory
+	Memory    uint64        // in bytes; 0 for DefaultMountMemory
 	Cache     string        // directory for copies of stripes; empty for none
 	CacheSize int64         // of those, in bytes; at least client.MinStripeCache
 	Suid, Dev bool
 	// as in mount.Options
 	ReadOnly, NoExec bool
+
+	Simulation *Simulation // nil in a real process
+}
+
+// A Simulation replaces the clock and the connections of a simulated machine. Such a machine has no
+// mount point, but caches like a mount.
+type Simulation struct {
+	Clock  func() int64 // ns since the Unix epoch
+	Dialer func(wire.Dialer) wire.Dialer
 }
 
 // Attached is a client-only mount: it stores no data and runs no functions.
 type Attached struct {
-	frontend
+	front frontend.Frontend
 	group *lifecycle.Group
 	log   *slog.Logger
 
@@ -51,22 +59,11 @@ type Attached struct {
 	user     uint32
 }
 
-// remotePing is how long a connection to another machine may be silent before it is pinged.
-const remotePing = 2 * time.Second
-
-// sessionPropagation is the time until all nodes have seen a new mount's session and their kernels'
-// cached entries have expired.
-const sessionPropagation = heartbeatInterval + mount.ShortTTL
-
 // Attach mounts the cluster of the node at cfg.Addr and returns once the mount is serving. On error
 // it stops whatever it has started.
-func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (*Attached, error) {
-	return attach(ctx, cfg, thisMachine(), log)
-}
-
-func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Logger) (a *Attached, err error) {
-	if cfg.Memory != 0 && cfg.Memory < MinMemory {
-		return nil, errLittleMemory
+func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attached, err error) {
+	if cfg.Memory != 0 && cfg.Memory < frontend.MinMemory {
+		return nil, frontend.ErrLittleMemory
 	}
 	if strings.ContainsRune(cfg.Addr, '/') {
 		if cfg.Addr, err = filepath.Abs(cfg.Addr); err != nil {
@@ -74,22 +71,24 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 		}
 	}
 	if cfg.Dir != "" {
-		cfg.Dir = datadir.Abs(cfg.Dir)
+		if cfg.Dir, err = filepath.Abs(cfg.Dir); err != nil {
+			return nil, err
+		}
 	}
 	a = &Attached{group: lifecycle.New(context.Background(), log), log: log}
 	defer func() {
 		if err != nil {
-			a.keepInherited()
+			a.front.KeepInherited()
 			err = errors.Join(err, a.Close(context.WithoutCancel(ctx)))
 			a = nil
 		}
 	}()
-	if err := a.dialKeeper(ctx, cfg.Keeper, cfg.Dir, log); err != nil {
+	if err := a.front.DialKeeper(ctx, cfg.Keeper, cfg.Dir, log); err != nil {
 		return a, err
 	}
-	ctx = a.startContext(ctx)
-	if cfg.Dir != "" && !a.keeper.Inherited() {
-		if _, err := awaitUnmount(ctx, cfg.Dir); err != nil {
+	ctx = a.front.StartContext(ctx)
+	if cfg.Dir != "" && !a.front.Keeper().Inherited() {
+		if _, err := frontend.AwaitUnmount(ctx, cfg.Dir); err != nil {
 			return a, err
 		}
 	}
@@ -101,31 +100,34 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 		a.user, a.confined = c.id.User()
 		a.warnOfToken(c.id, &cfg)
 	}
-	c.dial = env.dialer(c.dial)
+	clock := func() int64 { return time.Now().UnixNano() }
+	if sim := cfg.Simulation; sim != nil {
+		c.dial, clock = sim.Dialer(c.dial), sim.Clock
+	}
 	cluster := &remoteMap{contact: c, log: log, dialFailed: make(chan struct{}, 1)}
 	options := c.options()
 	options.Dial = cluster.Dial
 	service := wire.NewMetaClient(options, c.addrs...)
 	a.group.OnClose("the connection to the leader", func(context.Context) error { service.Close(); return nil })
-	name, shared, files := fs.SessionMount.Name(peers.HostName()+":"+datadir.Abs(cfg.Dir)), always, log.With("part", "files")
+	name, shared, files := fs.SessionMount.Name(wire.HostName()+":"+cfg.Dir), always, log.With("part", "files")
 	// no cache to invalidate, and write errors go to the caller
-	if cfg.Dir == "" && !env.cachesWithoutMount {
-		name, shared, files = "copy "+peers.HostName(), nil, nil
+	if cfg.Dir == "" && cfg.Simulation == nil {
+		name, shared, files = "copy "+wire.HostName(), nil, nil
 	}
-	if err := a.resumeSession(ctx, service, name, log); err != nil {
+	if err := a.front.ResumeSession(ctx, service, name, log); err != nil {
 		return a, err
 	}
-	session, err := a.openSession(ctx, func() (fs.Meta, error) {
+	session, err := a.front.OpenSession(ctx, func() (fs.Meta, error) {
 		return client.OpenReconnecting(ctx, service, name, log.With("part", "metadata"))
 	})
 	if err != nil {
 		return a, err
 	}
 	a.group.OnClose("the mount's session", func(ctx context.Context) error {
-		if a.paused {
+		if a.front.Paused() {
 			return nil
 		}
-		ctx, cancel := context.WithTimeout(ctx, unmountWait)
+		ctx, cancel := context.WithTimeout(ctx, frontend.UnmountWait)
 		defer cancel()
 		// after a timeout the session expires by itself
 		if err := session.Close(ctx); ctx.Err() == nil {
@@ -150,17 +152,17 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	a.group.OnClose("the off-site copy", fetcher.close)
 	stripes.Fetch = fetcher.fetch
 	sizes := cfg.sizes()
-	stripes.LimitBuffers(sizes.buffers)
+	stripes.LimitBuffers(sizes.Buffers)
 	cache, err := a.openCache(&cfg, client.StripeCacheOptions{
 		Stripes: stripes, Connections: service.Connections, Log: log.With("part", "cache"),
 	})
 	if err != nil {
 		return a, err
 	}
-	a.frontend.open(client.Options{
-		Meta: session, Stripes: stripes, Clock: env.clock, Log: files, Postpones: true, Relaxed: cfg.Relaxed,
+	a.front.Open(client.Options{
+		Meta: session, Stripes: stripes, Clock: clock, Log: files, Postpones: true, Relaxed: cfg.Relaxed,
 		Distant: always, RemoteLeader: always, StripeCache: cache, Connections: service.Connections,
-		Shared: shared, RecordsWriters: true, ReadCache: int(sizes.readCache),
+		Shared: shared, RecordsWriters: true, ReadCache: int(sizes.ReadCache),
 	})
 	if err := stripes.Refresh(ctx); err != nil {
 		return a, err
@@ -169,24 +171,31 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	o := mount.Options{
 		Dir: cfg.Dir, Log: log.With("part", "mount"), Remote: always, Patience: cfg.Patience, Suid: cfg.Suid,
 		Dev: cfg.Dev, Hides: cfg.Hides, ReadOnly: readOnly || cfg.ReadOnly, NoExec: cfg.NoExec, ReadOnlyToken: readOnly,
-		Background: sizes.backgroundRequests(),
+		Background: sizes.BackgroundRequests(),
 	}
-	if err := a.resumeMount(ctx, o); err != nil {
+	if err := a.front.ResumeMount(ctx, o); err != nil {
 		return a, err
 	}
-	a.group.Go("the open files", a.files.Run)
+	a.group.Go("the open files", a.front.Files().Run)
 	a.group.Go("the cluster map", func(ctx context.Context) { cluster.follow(ctx, stripes.Refresh) })
-	if cfg.Dir == "" || a.keeper.Inherited() {
+	if cfg.Dir == "" || a.front.Keeper().Inherited() {
 		return a, nil
 	}
-	if err := fs.Sleep(ctx, sessionPropagation); err != nil {
+	if err := fs.Sleep(ctx, frontend.SessionPropagation); err != nil {
 		return a, err
 	}
-	return a, a.attach(o)
+	return a, a.front.Attach(o)
 }
 
 // Files returns the client through which this process can use the file system directly.
-func (a *Attached) Files() *client.Client { return a.files }
+func (a *Attached) Files() *client.Client { return a.front.Files() }
+
+// Unmounted returns a channel that is closed when the mount ends for any reason, or nil if there is
+// no mount.
+func (a *Attached) Unmounted() <-chan struct{} { return a.front.Unmounted() }
+
+// PauseOnClose makes Close leave the mount to the next process, if a keeper has it.
+func (a *Attached) PauseOnClose() { a.front.PauseOnClose() }
 
 // warnOfToken says so if the machine will not act as its user may expect.
 func (a *Attached) warnOfToken(id *trust.Identity, cfg *AttachConfig) {
@@ -222,10 +231,10 @@ func always() bool { return true }
 // Close unmounts, flushes buffered writes and closes the session. If there is data to flush, it
 // waits for an unreachable cluster.
 func (a *Attached) Close(ctx context.Context) error {
-	slow := time.AfterFunc(2*unmountWait, func() {
+	slow := time.AfterFunc(2*frontend.UnmountWait, func() {
 		a.log.Warn("waiting for the node: buffered writes are not stored yet; press ^C again to discard them")
 	})
 	defer slow.Stop()
-	defer a.closeKeeper()
-	return errors.Join(a.frontend.close(ctx), a.group.Close(ctx))
+	defer a.front.CloseKeeper()
+	return errors.Join(a.front.Close(ctx), a.group.Close(ctx))
 }
