@@ -140,11 +140,23 @@ func (l *Log) Observe(f func(*funcapi.Entry)) {
 }
 
 // AddOrWarn is Add for callers that go on if the file cannot be written.
-func (l *Log) addOrWarn(e funcapi.Entry, log *slog.Logger) {
+func (l *Log) AddOrWarn(e funcapi.Entry, log *slog.Logger) {
 	if err := l.Add(e); err != nil && l.outage.begins() {
 		log.Warn("cannot write the function log; entries are kept only in memory until it can be written", "err", err)
 	}
 }
+
+// CountOnly adds an entry to the statistics, and not to the log.
+func (l *Log) CountOnly(e *funcapi.Entry) { l.stats.note(e) }
+
+// RecentCalls returns the entries in memory for which a function was called.
+func (l *Log) RecentCalls() []funcapi.Entry {
+	calls, _, _ := l.inMemory(0, func(e *funcapi.Entry) bool { return e.Invocation != 0 && !isWithheld(e) })
+	return calls
+}
+
+// isWithheld reports whether the entry is of an event that was dropped without a call.
+func isWithheld(e *funcapi.Entry) bool { return e.Result == funcapi.ResultDropped && e.Wall == 0 }
 
 // An outage is a series of failures, such as those of a full disk, of which only the first is
 // logged. It is safe for concurrent use.

@@ -30,7 +30,7 @@ func TestUnwritableLogWarnsOnce(t *testing.T) {
 		log := slog.New(slog.NewTextHandler(&out, nil))
 		for outages := 1; outages <= 2; outages++ {
 			for range 100 {
-				l.addOrWarn(funcapi.Entry{Trigger: "f", Result: "done"}, log)
+				l.AddOrWarn(funcapi.Entry{Trigger: "f", Result: "done"}, log)
 				time.Sleep(time.Minute)
 			}
 			if got := strings.Count(out.String(), "cannot write the function log"); got != outages {

@@ -304,7 +304,7 @@ func (d *Deployer) mark(ctx context.Context, a *fs.Attr, refused error) (bool, e
 
 func (d *Deployer) record(e funcapi.Entry) {
 	e.Time = time.Unix(0, d.clock())
-	calllog.AddOrWarn(d.output, e, d.log)
+	d.output.AddOrWarn(e, d.log)
 	if e.Error != "" {
 		d.log.Warn("trigger "+e.Result, "trigger", e.Trigger, "reason", e.Error)
 	} else {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -270,9 +269,10 @@ func (d *Deployer) settleRegistration(ctx context.Context, p *deployment, owed c
 		p.from.On, p.from.Every = nil, "" // match the new registration
 	}
 
-	d.record(calllog.OwnedBy(new(p.rights.Cred()), funcapi.Entry{
+	d.record(funcapi.Entry{
+		Reader:  new(p.rights.Cred()),
 		Trigger: p.name, Version: p.next.Version, Path: p.sources[0].path, Result: funcapi.ResultDeployed, Output: owed.notice,
-	}))
+	})
 
 	used := d.recent.begin(p.name)
 	if owed.debt == nil {
@@ -289,9 +289,10 @@ func (d *Deployer) refuse(ctx context.Context, t *fs.Trigger, f sources, r *Righ
 		next.Source = f[0].attr.Ino
 	}
 	if next.Refused != t.Refused {
-		d.record(calllog.OwnedBy(new(r.Cred()), funcapi.Entry{
+		d.record(funcapi.Entry{
+			Reader:  new(r.Cred()),
 			Trigger: t.Name, Path: f[0].path, Result: funcapi.ResultRefused, Error: refused.Error(),
-		}))
+		})
 	}
 	switch {
 	case next.Refused == t.Refused && next.Source == t.Source:

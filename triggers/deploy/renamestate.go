@@ -10,7 +10,6 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -90,7 +89,7 @@ func (d *Deployer) moveState(ctx context.Context, from, to *fs.Trigger) error {
 
 // renameState applies the result of moveOfState, or disables the function.
 func (d *Deployer) renameState(ctx context.Context, from, to *fs.Trigger, move *fs.Rename) error {
-	e := calllog.OwnedBy(&to.Owner, funcapi.Entry{Trigger: to.Name, Version: to.Version, Result: funcapi.ResultDeployed})
+	e := funcapi.Entry{Reader: &to.Owner, Trigger: to.Name, Version: to.Version, Result: funcapi.ResultDeployed}
 	e.Output = fmt.Sprintf("wakefs: its state has moved from %s to %s\n", host.StateOf(from.Name), host.StateOf(to.Name))
 	switch err := d.propose(ctx, move); fs.KindOf(err) {
 	case fs.KindExists, fs.KindNotEmpty, fs.KindNotDir, fs.KindCrossDevice, fs.KindPermission:

@@ -8,7 +8,6 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -78,9 +77,10 @@ func (d *Deployer) holdForValues(ctx context.Context, from *fs.Trigger, name str
 	if err := d.markAll(ctx, f, refused); err != nil {
 		return true, err
 	}
-	d.record(calllog.OwnedBy(&from.Owner, funcapi.Entry{
+	d.record(funcapi.Entry{
+		Reader:  &from.Owner,
 		Trigger: from.Name, Path: f[0].path, Result: funcapi.ResultRefused, Error: refused.Error(),
-	}))
+	})
 	op := &fs.SetTrigger{Name: from.Name, Source: from.Source, Disabled: from.Disabled, Refused: registry.WithRefusal(from, refused)}
 	return true, d.propose(ctx, op)
 }

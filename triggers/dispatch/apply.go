@@ -10,7 +10,6 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/funcapi/wait"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/retry"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
@@ -211,7 +210,7 @@ func (d *Dispatcher) proposeFailure(ctx context.Context, call []fs.Invocation, f
 func (d *Dispatcher) recordPostponed(e *funcapi.Entry, decision *retry.Decision) {
 	e.Result = funcapi.ResultPostponed
 	if decision.CountOnly {
-		calllog.CountOnly(d.o.Output, e)
+		d.o.Output.CountOnly(e)
 	} else if decision.Error != "" {
 		d.record(e)
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch/admit"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
@@ -87,7 +86,7 @@ func NewDispatcher(o Options) *Dispatcher {
 	o.setDefaults()
 	started, wall := time.Now(), o.Clock()
 	var history []sched.PastCall // limits hold across a restart
-	calls := calllog.RecentCalls(o.Output)
+	calls := o.Output.RecentCalls()
 	for i := range calls {
 		e := &calls[i]
 		if e.Time.UnixNano() > wall {

@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/run/egress"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -27,7 +28,7 @@ func TestNoRequestBeforeEarlierCallsAreDurable(t *testing.T) {
 		sent.Store(true)
 	}))
 	defer srv.Close()
-	out, err := run.NewOutbound([]string{srv.URL})
+	out, err := egress.NewOutbound([]string{srv.URL})
 	must(t, err)
 	defer out.Close()
 	d := newCluster(t).d
@@ -49,7 +50,7 @@ func TestNoConnectionBeforeEarlierCallsAreDurable(t *testing.T) {
 	must(t, err)
 	defer server.Close()
 	address := server.Addr().String()
-	out, err := run.NewOutbound(nil)
+	out, err := egress.NewOutbound(nil)
 	must(t, err)
 	defer out.Close()
 	must(t, out.AllowTCP([]string{address}))

@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/run/egress"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -181,7 +182,7 @@ func TestLastLineHidesSecrets(t *testing.T) {
 		return s.take(time.Minute)
 	}
 	onStage(t, play, func(t *testing.T, s *stage) {
-		secrets, err := run.OpenSecrets(new(memorySecrets))
+		secrets, err := egress.OpenSecrets(new(memorySecrets))
 		must(t, err)
 		must(t, secrets.Set("key", secret, 0, time.Now()))
 		s.d.o.Secrets = secrets

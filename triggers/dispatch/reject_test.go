@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/run/egress"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -45,7 +45,7 @@ func (r *ackRecorder) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 // wantReasons writes the files of want, and checks what the metadata is told of each.
 func wantReasons(t *testing.T, source string, play func(*scene) worker.Outcome, want map[string]string) {
 	onStage(t, play, func(t *testing.T, s *stage) {
-		secrets, err := run.OpenSecrets(new(memorySecrets))
+		secrets, err := egress.OpenSecrets(new(memorySecrets))
 		must(t, err)
 		must(t, secrets.Set("key", "hunter2hunter2", 0, time.Now()))
 		acks := &ackRecorder{Meta: s.d.o.Meta, reasons: map[string]string{}}

@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/run/egress"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -256,7 +257,7 @@ func TestOlderReleaseGetsNoCalls(t *testing.T) {
 func TestAllowlistMustMatch(t *testing.T) {
 	c := newCluster(t)
 	m := c.followers()
-	other, err := run.NewOutbound([]string{"https://other.example/"})
+	other, err := egress.NewOutbound([]string{"https://other.example/"})
 	must(t, err)
 	m.add("b", run.Options{HTTP: other})
 	m.meet(true)

@@ -7,7 +7,6 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/funcapi/wait"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
 )
 
@@ -80,7 +79,7 @@ func (d *Dispatcher) drop(ctx context.Context, call []fs.Invocation) error {
 	return d.requeue(ctx, op)
 }
 
-func (d *Dispatcher) record(e *funcapi.Entry) { calllog.AddOrWarn(d.o.Output, *e, d.o.Log) }
+func (d *Dispatcher) record(e *funcapi.Entry) { d.o.Output.AddOrWarn(*e, d.o.Log) }
 
 // bytesOf returns the total size of a call's files.
 func bytesOf(call []fs.Invocation) (n int64) {

@@ -16,6 +16,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/run/egress"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -63,7 +64,7 @@ func TestStreamedBodies(t *testing.T) {
 	}))
 	defer srv.Close()
 	c := newCluster(t)
-	out, err := run.NewOutbound([]string{srv.URL})
+	out, err := egress.NewOutbound([]string{srv.URL})
 	must(t, err)
 	defer out.Close()
 	c.d.o.HTTP = out

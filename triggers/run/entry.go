@@ -5,14 +5,14 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi"
-	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 func EntryOf(call []fs.Invocation, t *fs.Trigger, started int64) funcapi.Entry {
-	e := calllog.OwnedBy(&fs.Cred{UID: t.Owner.UID, GID: t.Owner.GID}, funcapi.Entry{
+	e := funcapi.Entry{
+		Reader:  &fs.Cred{UID: t.Owner.UID, GID: t.Owner.GID},
 		Trigger: call[0].Trigger, Version: t.Version, Time: time.Unix(0, started), Latency: latency(call, started),
-	})
+	}
 	DescribeCall(&e, call)
 	return e
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
+	"github.com/wakefs/wakefs/triggers/run/egress"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -35,8 +36,8 @@ type Options struct {
 	Writing func(fs.Ino) bool
 
 	Accounts registry.Accounts // nil: no user has one
-	HTTP     *Outbound         // nil: functions cannot make requests
-	Secrets  *Secrets          // nil: no secrets
+	HTTP     *egress.Outbound  // nil: functions cannot make requests
+	Secrets  *egress.Secrets   // nil: no secrets
 	// Runnable returns the sorted names of the programs that functions can run on this node. The
 	// result changes when a program is installed or removed. nil: none.
 	Runnable func() []string
@@ -56,14 +57,14 @@ func SetDefaults(o *Options) {
 		o.Accounts = registry.NoAccounts{}
 	}
 	if o.HTTP == nil {
-		o.HTTP = &Outbound{}
+		o.HTTP = &egress.Outbound{}
 	}
 }
 
 // NodeGrants returns what this node grants at present.
 func NodeGrants(o *Options) []string {
 	list := slices.Clip(o.Runnable())
-	for _, destination := range o.HTTP.impl().Destinations() {
+	for _, destination := range o.HTTP.Destinations() {
 		list = append(list, grantTCP+destination)
 	}
 	return list

@@ -74,7 +74,7 @@ func (a *attempt) openNetwork(meta fs.Meta) {
 		mode = egress.DryRun
 	}
 
-	h.Scope = egress.NewScope(r.o.HTTP.impl(), r.o.Secrets.impl(), a.prog.Spec, a.trigger.Owner.UID, a.call, mode)
+	h.Scope = egress.NewScope(r.o.HTTP, r.o.Secrets, a.prog.Spec, a.trigger.Owner.UID, a.call, mode)
 	h.Scope.MaxSilence = time.Duration(a.trigger.Budget.Wall) / 2
 
 	// A call sees the changes of this node's earlier calls before they are durable. If a crash took

@@ -180,7 +180,7 @@ func (r *Runner) Running() int { return int(r.running.Load()) }
 // attempt did not run or that its outcome is unknown.
 func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 	a := Response{Offer: Offer{
-		Workers: r.o.Workers, CPUs: runtime.NumCPU(), HTTP: r.o.HTTP.impl().Policy(), Started: r.started,
+		Workers: r.o.Workers, CPUs: runtime.NumCPU(), HTTP: r.o.HTTP.Policy(), Started: r.started,
 		Programs: NodeGrants(r.o),
 	}}
 	if len(req) == 0 {
@@ -213,7 +213,7 @@ func (r *Runner) serve(ctx context.Context, q *Task, a *Response) CallEnd {
 		return Failover(err)
 	}
 
-	if len(prog.Spec.HTTP) > 0 && q.Policy != r.o.HTTP.impl().Policy() {
+	if len(prog.Spec.HTTP) > 0 && q.Policy != r.o.HTTP.Policy() {
 		return unfit(errors.New("its HTTP allowlist differs from the leader's"))
 	}
 	if n := GrantsOf(t, prog.Spec); !n.MetBy(a.Offer.Programs) {

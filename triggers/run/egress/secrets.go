@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -38,13 +39,6 @@ type secret struct {
 	Value string    `json:"value"`
 	Owner uint32    `json:"owner"` // uid
 	Set   time.Time `json:"set"`
-}
-
-// SecretInfo describes a secret without its value.
-type SecretInfo struct {
-	Name  string
-	Owner uint32 // uid whose functions may read it, besides root's
-	Set   time.Time
 }
 
 // The limits of a value, in bytes. A shorter one could not be distinguished from other text in a
@@ -125,12 +119,12 @@ func (s *Secrets) change(f func(map[string]secret) error) error {
 }
 
 // List returns the secrets, sorted by name.
-func (s *Secrets) List() []SecretInfo {
+func (s *Secrets) List() []funcapi.SecretInfo {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := make([]SecretInfo, 0, len(s.values))
+	list := make([]funcapi.SecretInfo, 0, len(s.values))
 	for _, name := range slices.Sorted(maps.Keys(s.values)) {
-		list = append(list, SecretInfo{name, s.values[name].Owner, s.values[name].Set})
+		list = append(list, funcapi.SecretInfo{Name: name, Owner: s.values[name].Owner, Set: s.values[name].Set})
 	}
 	return list
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/wakefs/wakefs/fs/glob"
 	"github.com/wakefs/wakefs/mount/frontend"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
-	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/run/egress"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -151,8 +151,8 @@ func (c *Config) Validate() error {
 }
 
 // outbound parses c.AllowHTTP and c.AllowTCP.
-func (c *Config) outbound() (*run.Outbound, error) {
-	out, err := run.NewOutbound(c.AllowHTTP)
+func (c *Config) outbound() (*egress.Outbound, error) {
+	out, err := egress.NewOutbound(c.AllowHTTP)
 	if err != nil {
 		return nil, fs.BadConfig("--allow-http: %w; give URL prefixes such as https://hooks.example.com/, or public", err)
 	}

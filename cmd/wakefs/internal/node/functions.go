@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/dispatch"
 	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/run/egress"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -97,7 +98,7 @@ func (n *Node) openFunctions(ctx context.Context) error {
 
 // openGrants gives the pool and outbound what the flags and the grants allow, now and after every
 // change.
-func (n *Node) openGrants(outbound *run.Outbound) (err error) {
+func (n *Node) openGrants(outbound *egress.Outbound) (err error) {
 	build := func(s grants.Settings) (*worker.Programs, error) {
 		var disks []string
 		for id := range n.servers.All() {
@@ -115,7 +116,7 @@ func (n *Node) openGrants(outbound *run.Outbound) (err error) {
 }
 
 // openFunctionService connects the worker pool and the function log to the rest of the node.
-func (n *Node) openFunctionService(outbound *run.Outbound) error {
+func (n *Node) openFunctionService(outbound *egress.Outbound) error {
 	limits, err := n.cfg.ownerLimits()
 	if err != nil {
 		return err

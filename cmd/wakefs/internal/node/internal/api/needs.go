@@ -9,7 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/install"
-	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/run/egress"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -18,7 +18,7 @@ import (
 func (h *triggerHandlers) needs(p *install.Plan) (list []string) {
 	allowed := h.grants.Settings().HTTP
 	isDenied := func(prefix string) bool {
-		return !slices.Contains(allowed, run.Public) && !install.PrefixesContain(allowed, prefix)
+		return !slices.Contains(allowed, egress.Public) && !install.PrefixesContain(allowed, prefix)
 	}
 	switch command := admin.CommandLine("function", "allow", p.Name); {
 	case slices.ContainsFunc(p.Spec.HTTP, isDenied):

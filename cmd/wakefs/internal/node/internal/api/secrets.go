@@ -6,12 +6,12 @@ import (
 
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/run/egress"
 )
 
 // secretHandlers serve `wakefs secret`.
 type secretHandlers struct {
-	secrets func() *run.Secrets
+	secrets func() *egress.Secrets
 	clock   func() int64
 }
 

@@ -21,7 +21,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch"
 	"github.com/wakefs/wakefs/triggers/install"
-	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/run/egress"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -39,7 +39,7 @@ type triggerHandlers struct {
 	installer  install.Installer // as root
 	installing *nameLocks
 	staged     *stagedBuilds
-	secrets    func() *run.Secrets
+	secrets    func() *egress.Secrets
 	grants     *grants.Store
 	leading    func() bool
 

@@ -14,13 +14,14 @@ import (
 	"github.com/wakefs/wakefs/triggers/deploy"
 	"github.com/wakefs/wakefs/triggers/dispatch"
 	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/run/egress"
 	"github.com/wakefs/wakefs/triggers/watch"
 )
 
 // leader is what runs during one period of leadership.
 type leader struct {
 	group      *lifecycle.Group
-	secrets    *run.Secrets
+	secrets    *egress.Secrets
 	dispatcher *dispatch.Dispatcher
 	deployer   *deploy.Deployer
 	watches    *watch.Watches
@@ -91,7 +92,7 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 		}
 	}
 	runs, scripts, logging := sessions[0], sessions[1], sessions[2]
-	if f.secrets, err = run.OpenSecrets(secretStore{&sv.o, groupCtx}); err != nil {
+	if f.secrets, err = egress.OpenSecrets(secretStore{&sv.o, groupCtx}); err != nil {
 		return err
 	}
 	others := newRemoteNodes(&sv.o)

@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/triggers/dispatch"
 	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/run/egress"
 )
 
 // RunCall is the call by which the leader has another node execute a function. Only nodes may make
@@ -47,7 +48,7 @@ func (sv *Service) followerRunner(ctx context.Context) (*run.Runner, error) {
 	if r := g.runner.Load(); r != nil {
 		return r, nil
 	}
-	secrets, err := run.OpenSecrets(secretStore{&sv.o, g.group.Context()})
+	secrets, err := egress.OpenSecrets(secretStore{&sv.o, g.group.Context()})
 	if err != nil {
 		return nil, err
 	}

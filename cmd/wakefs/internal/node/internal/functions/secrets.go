@@ -11,7 +11,7 @@ import (
 
 // secretStore keeps the functions' secrets in the metadata, so that every leader has them. They are
 // encrypted with the authority's key, which metadata backups do not contain. It implements
-// run.SecretStore.
+// egress.SecretStore.
 type secretStore struct {
 	o   *Options
 	ctx context.Context
@@ -23,7 +23,7 @@ const (
 	maxSecrets  = 64 << 20
 )
 
-// Load implements run.SecretStore. It migrates a plaintext file into the metadata.
+// Load implements egress.SecretStore. It migrates a plaintext file into the metadata.
 func (s secretStore) Load() ([]byte, error) {
 	sealed, err := s.o.Meta.Note(s.ctx, secretsNote)
 	if err != nil {
@@ -51,7 +51,7 @@ func (s secretStore) Load() ([]byte, error) {
 	return b, err
 }
 
-// Save implements run.SecretStore.
+// Save implements egress.SecretStore.
 func (s secretStore) Save(b []byte) error {
 	sealed, err := s.o.Trust.Seal(secretsNote, b)
 	if err != nil {

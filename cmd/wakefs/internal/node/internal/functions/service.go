@@ -27,6 +27,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch"
 	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/run/egress"
 	"github.com/wakefs/wakefs/triggers/run/usage"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/watch"
@@ -56,7 +57,7 @@ type Options struct {
 	Pool        run.Pool
 	Output      *calllog.Log
 	Accounts    registry.Accounts
-	HTTP        *run.Outbound
+	HTTP        *egress.Outbound
 	Runnable    func() []string // the programs that functions can run on this node
 	Workers     int
 	Window      int
@@ -134,7 +135,7 @@ func (sv *Service) RightsChanges() []deploy.RightsChange {
 func (sv *Service) HTTPPolicy() string { return sv.o.HTTP.Policy() }
 
 // Secrets returns the secrets as of the current or last leadership.
-func (sv *Service) Secrets() *run.Secrets { return sv.leader.Load().secrets }
+func (sv *Service) Secrets() *egress.Secrets { return sv.leader.Load().secrets }
 
 // Watches returns the watches of the current or last leadership.
 func (sv *Service) Watches() *watch.Watches { return sv.leader.Load().watches }
