@@ -73,8 +73,7 @@ type WatchRequest struct {
 	// Started says that the client has used the watch before. If an ephemeral one has ended since,
 	// the request fails, because a new one would hide the gap.
 	Started bool `json:"started,omitempty"`
-	// One asks for a single event, so that the next is judged when its turn has come. A leader of
-	// release 0.8.0 ignores it.
+	// One asks for a single event, so that the next is judged when its turn has come.
 	One bool `json:"one,omitempty"`
 }
 

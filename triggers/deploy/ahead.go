@@ -19,7 +19,7 @@ const (
 // load. The pool keeps few workers, so otherwise each of many functions would start two.
 func (d *Deployer) CheckAhead(ctx context.Context, prog *script.Program) (refused, err error) {
 	if prog.Spec.Compiled { // its build is not stored yet, so its deployment loads it
-		return d.checkFormat(prog.Spec), nil
+		return nil, nil
 	}
 
 	soon, cancel := context.WithTimeout(ctx, aheadTimeout)

@@ -3,7 +3,6 @@ package deploy
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -39,9 +38,6 @@ type Dispatcher interface {
 // A Deployer makes the scripts in Dir live as they are saved. If it refuses a script, the previous
 // version stays live, and the reason appears in the trigger's status and the log.
 type Deployer struct {
-	// Upgraded reports whether the metadata has format 5, so that every node can load every script.
-	// If it is nil, that is assumed. Set it before Run.
-	Upgraded func() bool
 	// Drain, if set, returns when all acknowledged changes are in the change feed.
 	Drain func(context.Context) error
 	// Self is the node's user, who gets the folders of the stored builds.
@@ -219,9 +215,6 @@ func (d *Deployer) remove(ctx context.Context, t *fs.Trigger, successor string) 
 // Check loads a script in a worker, which then stays warm for the first event. refused says why the
 // script cannot go live.
 func (d *Deployer) Check(ctx context.Context, prog *script.Program) (refused, err error) {
-	if refused := d.checkFormat(prog.Spec); refused != nil {
-		return refused, nil
-	}
 	if d.ahead.take(prog.Spec.Version) {
 		return nil, nil
 	}
@@ -244,15 +237,6 @@ func (d *Deployer) Check(ctx context.Context, prog *script.Program) (refused, er
 		return errors.New(out.Reason + run.BudgetAdvice(out.Reason, prog.Spec, nil)), nil
 	}
 	return nil, nil
-}
-
-// checkFormat returns an error if a script needs an upgrade of the metadata.
-func (d *Deployer) checkFormat(s *script.Spec) error {
-	if what := s.NeedsUpgrade(); what != "" && d.Upgraded != nil && !d.Upgraded() {
-		return fmt.Errorf("nodes of earlier releases cannot load a function with %s; "+
-			"install this release on all nodes, run `wakefs upgrade`, and save the script again", what)
-	}
-	return nil
 }
 
 // read returns a script's files by name, or the reason for refusing them before they are compiled.

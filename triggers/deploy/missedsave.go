@@ -61,7 +61,7 @@ func (d *Deployer) resumeCatchUps(ctx context.Context, registered []fs.Trigger) 
 }
 
 // clockAhead allows for a writer whose clock is ahead of the leader's. Files from after the
-// deployment have had their events, which a leader of release 0.6.0 runs in spite of the note.
+// deployment have had their events.
 const clockAhead = time.Minute
 
 // A fileSearch finds the files that only new rules want.

@@ -14,8 +14,7 @@ import (
 // script of the same user is accepted. No timer removes it. It ends by a command, or at once if it
 // was only renamed or has nothing to keep.
 //
-// The mark is stored in fs.Trigger.Refused, which nodes of all releases replicate and show. A
-// leader of an earlier release clears it with the next deployment.
+// The mark is stored in fs.Trigger.Refused.
 
 // reservedAgainst reports whether t, which may be nil, is the missing function of another user.
 func reservedAgainst(t *fs.Trigger, r *Rights) bool {

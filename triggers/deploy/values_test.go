@@ -145,22 +145,6 @@ func TestOtherFilesAreJudgedLikeScripts(t *testing.T) {
 	}
 }
 
-func TestNewDirectivesWaitForUpgrade(t *testing.T) {
-	c := newClusterWith(t, new(recordingPool))
-	d := c.idleDeployer()
-	upgraded := false
-	d.Upgraded = func() bool { return upgraded }
-	c.write(Dir+"/f.go", quietScript)
-	c.settle(d)
-	c.write(Dir+"/f.go", configurableScript)
-	c.settle(d)
-	c.wantRule("f", "/**", "run `wakefs upgrade`")
-	upgraded = true
-	c.write(Dir+"/f.go", configurableScript)
-	c.settle(d)
-	c.wantRule("f", "/default/*", "")
-}
-
 func TestRemoval(t *testing.T) {
 	c := newCluster(t)
 	declaring := "//wake:files lib/**\n" + configurableScript

@@ -21,7 +21,7 @@ func TestCallsGoWhereTheirNeedsAreMet(t *testing.T) {
 		{"//wake:allow run /tools/convert", worker.GrantFiles, "kept in wakefs: run `wakefs function allow f`"},
 	} {
 		onStage(t, byName, func(t *testing.T, s *stage) {
-			s.join("b", "sh") // all that a node of release 0.3.0 can offer
+			s.join("b", "sh")
 			s.join("c", "sh", "--allow-tcp db:5433")
 			s.function("f", tt.directives)
 			s.arrive("f", 2)

@@ -57,9 +57,8 @@ type peerSet struct {
 }
 
 const (
-	probeBackoff       = time.Second // first backoff after a failure; doubles up to 64 times that
-	unsupportedBackoff = time.Minute // backoff for a release that cannot run remote calls
-	probeTimeout       = 5 * time.Second
+	probeBackoff = time.Second // first backoff after a failure; doubles up to 64 times that
+	probeTimeout = 5 * time.Second
 
 	// keepLocalFor is how long a function's calls stay local after no other node could take one.
 	keepLocalFor = 2 * time.Second
@@ -112,7 +111,7 @@ func (d *Dispatcher) probe(ctx context.Context, p *peer, ask func(context.Contex
 	defer d.mu.Unlock()
 	p.probing = false
 	if err != nil {
-		p.backOffLocked(err, d.now())
+		p.backOffLocked(d.now())
 		return
 	}
 	p.accepts = p.accepts || !accepted
@@ -135,11 +134,8 @@ func (p *peer) setOfferLocked(o run.Offer) {
 }
 
 // backOffLocked stops sending calls to a node for a while, with exponential backoff.
-func (p *peer) backOffLocked(err error, now int64) {
+func (p *peer) backOffLocked(now int64) {
 	p.accepts, p.probeAt = false, now+int64(probeBackoff<<min(p.failures, 6))
-	if fs.KindOf(err) == fs.KindUnsupported {
-		p.probeAt = now + int64(unsupportedBackoff)
-	}
 }
 
 // freeLocked returns the node's number of free slots.
@@ -344,7 +340,7 @@ func (d *Dispatcher) release(
 		if a != nil {
 			p.failures++
 		}
-		p.backOffLocked(end.Err, d.now())
+		p.backOffLocked(d.now())
 	}
 	return output
 }

@@ -86,7 +86,7 @@ func (a *attempt) collect(ctx context.Context) {
 	f.aborted = cmp.Or(f.aborted, err)
 
 	f.spec, f.dryRun, f.isFailureCall = a.prog.Spec, a.dryRun, a.live.failure != ""
-	f.asksAgain, f.halfDone = h.AsksAgain(), h.HalfDone()
+	f.asksAgain = h.AsksAgain()
 	f.rejected, f.misuse = a.live.rejections.state()
 	if _, misuse := a.live.postponements.result(); misuse != nil {
 		f.misuse = misuse

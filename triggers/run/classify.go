@@ -28,7 +28,6 @@ type facts struct {
 	asksAgain   bool           // it has called c.Again
 	rejected    bool           // it has called c.Reject
 	misuse      error          // an error of c.Reject or c.Postpone, which it may have ignored
-	halfDone    error          // likewise, of an operation that has made a part of its changes
 	usedNetwork bool
 	outage      *egress.Outage // a server that was unavailable
 
@@ -106,8 +105,6 @@ func (f *facts) verdict() worker.Outcome {
 		fail(false, "c.Again cannot continue an event that has failed for good")
 	case f.asksAgain && f.rejected:
 		fail(true, "c.Reject ends an event and c.Again continues it, so a call cannot use both; reject in the last step")
-	case f.halfDone != nil:
-		fail(false, f.halfDone.Error())
 	}
 	return out
 }

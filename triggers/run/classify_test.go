@@ -66,8 +66,6 @@ var ends = map[string]struct {
 	"ignored error of Reject": {
 		facts: facts{outcome: postponed, misuse: errLost}, kind: EndFailed, text: "lost", permanent: true,
 	},
-	"ignored half a move":     {facts: facts{outcome: succeeded, halfDone: errLost}, kind: EndFailed, text: "lost"},
-	"error after half a move": {facts: facts{outcome: failed, halfDone: errLost}, kind: EndFailed, text: "boom"},
 	"Again in a batch": {
 		facts: facts{spec: &script.Spec{Batch: 2}, outcome: succeeded, asksAgain: true},
 		kind:  EndFailed, text: "single event", permanent: true,

@@ -19,9 +19,6 @@ func (f *facts) redact(v egress.Redactor) {
 	if f.misuse != nil {
 		f.misuse = errors.New(v.Redact(f.misuse.Error()))
 	}
-	if f.halfDone != nil {
-		f.halfDone = errors.New(v.Redact(f.halfDone.Error()))
-	}
 	if f.obstacle != nil {
 		f.obstacle.Path = v.Redact(f.obstacle.Path)
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi"
-	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/triggers/run/egress"
 	"github.com/wakefs/wakefs/triggers/run/gate"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -28,8 +27,7 @@ type Task struct {
 	Started int64  // ns, by the leader's clock
 	Policy  string // the leader's HTTP allowlist
 	Call    []fs.Invocation
-	// Preview discards the changes. Only nodes that offer programs know it, and only they get it.
-	Preview bool
+	Preview bool      // the changes are discarded
 	Draft   []byte    // of a preview: the packed source, unless it is the live version
 	Pass    gate.Pass // of any other
 }
@@ -57,11 +55,10 @@ func (q *Task) decode(b []byte) error {
 		inv.Decode(&d)
 		q.Call = append(q.Call, inv)
 	}
-	q.Preview = len(d.B) > 0 && d.Uint() == 1
-	if q.Preview && len(d.B) > 0 {
+	q.Preview = d.Uint() == 1
+	if q.Preview {
 		q.Draft = []byte(d.String())
-	}
-	if !q.Preview && len(d.B) > 0 {
+	} else {
 		q.Pass.Decode(&d)
 	}
 	if d.Err == nil && len(q.Call) == 0 {
@@ -108,10 +105,10 @@ type Response struct {
 	Permanent  bool           `json:"permanent,omitempty"`
 	Unfit      bool           `json:"unfit,omitempty"`
 	RetryAfter time.Duration  `json:"retry_after_ns,omitempty"`
-	Outage     *egress.Outage `json:"outage,omitempty"`     // release 0.5.0 reports none
-	Obstacle   *gate.Obstacle `json:"obstacle,omitempty"`   // release 0.6.0 goes by RetryAfter
-	Conflicted bool           `json:"conflicted,omitempty"` // release 0.6.0 uses up an attempt
-	Locked     string         `json:"locked,omitempty"`     // release 0.7.0 has it only in Error
+	Outage     *egress.Outage `json:"outage,omitempty"`
+	Obstacle   *gate.Obstacle `json:"obstacle,omitempty"`
+	Conflicted bool           `json:"conflicted,omitempty"`
+	Locked     string         `json:"locked,omitempty"`
 
 	Running []progress `json:"running,omitempty"`
 
@@ -153,7 +150,7 @@ func (a *Response) End() CallEnd {
 	case wasFailure:
 		return Failed(&FunctionError{
 			Msg: a.Error, Permanent: a.Permanent, Unfit: a.Unfit, conflicted: a.Conflicted,
-			RetryAfter: a.RetryAfter, Outage: a.Outage, Obstacle: a.Obstacle, Locked: a.lockedPath(),
+			RetryAfter: a.RetryAfter, Outage: a.Outage, Obstacle: a.Obstacle, Locked: a.Locked,
 		})
 	case wasRefused:
 		return endOfError(fs.E("propose", a.Kind, "", errors.New(a.Error)))
@@ -161,16 +158,6 @@ func (a *Response) End() CallEnd {
 		return unfit(errors.New(a.Error))
 	}
 	return Failover(errors.New(a.Error))
-}
-
-// lockedPath returns Locked, also for a node of release 0.7.0.
-func (a *Response) lockedPath() string {
-	if a.Locked == "" && a.RetryAfter == claimRetry {
-		if older := wait.FromOlderNode(a.Error); older.Cause == wait.Lock {
-			return older.Path
-		}
-	}
-	return a.Locked
 }
 
 // Running returns the number of calls that are executing for another node.

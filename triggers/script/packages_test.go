@@ -136,10 +136,3 @@ func TestPackagesStayInTheirCompilation(t *testing.T) {
 		})
 	}
 }
-
-func TestPackagesNeedUpgrade(t *testing.T) {
-	spec, err := Parse("s", withPackages("example.com/s/a", "-- a/a.go --|package a"))
-	if err != nil || spec.NeedsUpgrade() == "" {
-		t.Errorf("a node of release 0.3.0 would be given %+v: %v", spec, err)
-	}
-}

@@ -79,16 +79,10 @@ func QuotePath(p string) string {
 // quoteEscaper escapes the quotes that a glob has not escaped itself.
 var quoteEscaper = strings.NewReplacer(`\\`, `\\`, `\"`, `\"`, `"`, `\"`)
 
-// SplitRule returns the events and the globs of a rule's text, without quotes. A leader of release
-// 0.5.0 quotes nothing, so a word that begins no glob continues the last.
+// SplitRule returns the events and the globs of a rule's text, without quotes.
 func SplitRule(text string) (all []string) {
 	parts, _ := pathWords(token.NoPos, text) // an open quote extends to the end
 	for _, p := range parts {
-		beginsGlob := strings.HasPrefix(p.text, "/") || strings.HasPrefix(p.text, "!")
-		if len(all) > 1 && !beginsGlob {
-			all[len(all)-1] += " " + p.text
-			continue
-		}
 		all = append(all, p.text)
 	}
 	return all

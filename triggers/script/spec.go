@@ -87,39 +87,6 @@ type Spec struct {
 	Build    *Build `json:"build,omitempty"`    // nil until it is built
 }
 
-// NeedsUpgrade returns the first thing in the script that release 0.3.0 cannot load, or "".
-func (s *Spec) NeedsUpgrade() string {
-	switch {
-	case s.Compiled:
-		return compiledDirective
-	case s.Image != nil:
-		return "//wake:image"
-	case s.Module != "":
-		return ModuleFile
-	case len(s.Params) > 0:
-		return "//wake:param"
-	case len(s.Files) > 0:
-		return "//wake:files"
-	case s.Confined():
-		return "//wake:allow read or write"
-	case slices.ContainsFunc(s.Rules, func(r Rule) bool { return r.IsPass() }):
-		return "//wake:every with globs"
-	case s.IgnoreOwn || s.IgnoreHandled:
-		return "//wake:ignore"
-	case len(s.TCP) > 0 || s.Loopback:
-		return "//wake:allow tcp or loopback"
-	case s.Status:
-		return "//wake:allow status"
-	case s.Usage != "":
-		return "//wake:allow usage"
-	case s.Scratch > 0:
-		return "//wake:budget scratch"
-	case slices.ContainsFunc(s.Run, IsProgramFile):
-		return "//wake:allow run with a path"
-	}
-	return ""
-}
-
 // A Rule selects the events that wake a trigger: those with one of its types whose path matches one
 // of its globs and none of its exclusions. Globs match whole absolute paths: * and ? stay within a
 // name, ** spans any number of directories, {a,b} matches either, [a-c] is a class, and \ escapes.

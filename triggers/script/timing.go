@@ -57,7 +57,7 @@ func (d *directives) every(pos token.Pos, args []word, text string) {
 		return
 	}
 	if d.once(pos, "every") {
-		d.spec.Every = fromCrontab(rest) // in the form that earlier releases know
+		d.spec.Every = fromCrontab(rest)
 	}
 }
 
@@ -81,7 +81,7 @@ func (d *directives) pass(pos, start token.Pos, text string) {
 	d.addRule(pos, Rule{Events: []wake.EventType{wake.Every}, Ready: true}, d.expandAll("on", globs))
 }
 
-// spellOutInterval turns a plain duration into the schedule that all releases know.
+// spellOutInterval turns a plain duration into a schedule that package cron knows.
 func spellOutInterval(schedule string) string {
 	if _, err := time.ParseDuration(schedule); err == nil {
 		return "@every " + schedule

@@ -118,7 +118,7 @@ func holderOf(ctx context.Context, m fs.Meta, trigger string) (holder funcapi.Wa
 
 func holdNote(trigger string) string { return "holder/" + trigger }
 
-// nextUnlessHeld serves a client of a durable watch that knows no holds, as one of release 0.8.0.
+// nextUnlessHeld serves a client of a durable watch that takes no hold, such as a Go program.
 // It gets no events while another client holds the watch.
 func (w *Watches) nextUnlessHeld(ctx context.Context, name string, q *funcapi.WatchRequest,
 	next func() ([]funcapi.WatchEvent, error),

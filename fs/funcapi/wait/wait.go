@@ -55,10 +55,6 @@ const (
 	Turn        Cause = "turn"
 )
 
-// Other is a wait of which a node of release 0.7.0 or earlier has sent only the sentence, which is
-// in Detail.
-const Other Cause = "other"
-
 // OfCluster reports whether the cluster could not run the call. Detail may then name nodes.
 func (c Cause) OfCluster() bool {
 	return c == Node || c == Cluster || c == Metadata || c == Worker || c == Script || c == Space

@@ -168,7 +168,7 @@ type (
 		Waits string `json:"waits,omitempty"`
 		// Throttled says why its events wait although a worker is idle.
 		Throttled string `json:"throttled,omitempty"`
-		// WaitsFor has all of these reasons as values, most urgent first; see AllWaits.
+		// WaitsFor has all of these reasons as values, most urgent first.
 		WaitsFor []wait.Wait `json:"waits_for,omitempty"`
 		// Pace covers the time since this node started. It is absent if the function was not
 		// called.

@@ -7,8 +7,7 @@ import (
 	"github.com/wakefs/wakefs/fs/funcapi/wait"
 )
 
-// This file is the one place that turns waits into the keys of release 0.7.0, and those keys back
-// into waits if the leader is that old.
+// This file is the one place that turns waits into the keys that JSON.md shows.
 
 // Unfinished reports whether the event is a dead letter because the writer of its file broke off.
 func (i Invocation) Unfinished() bool { return i.Held() }
@@ -24,18 +23,6 @@ func (i *Invocation) SetWaits(list []wait.Wait) {
 		i.RetryAt = own.Until.UnixNano()
 		i.Postponed = own.Text()
 	}
-}
-
-// Why returns why the event is not running, under a leader of any release. unrunnable is
-// Function.Unrunnable of its function.
-func (i *Invocation) Why(unrunnable string) wait.Reason {
-	switch {
-	case i.Wait.Cause != "":
-		return i.Wait.Reason
-	case unrunnable != "" && i.Reason == unrunnable:
-		return wait.Reason{Cause: wait.Grant, Detail: unrunnable}
-	}
-	return wait.FromOlderNode(i.Reason)
 }
 
 // SetWaits records the result of dispatch.Dispatcher.Waits. now is by the leader's clock.
@@ -60,30 +47,10 @@ func (f *Function) SetWaits(list []wait.Wait, now time.Time) {
 	}
 }
 
-// AllWaits returns why its events wait, most urgent first. Under a leader of release 0.7.0 or
-// earlier, it leaves out the limits, and most times.
-func (f *Function) AllWaits() (list []wait.Wait) {
-	if len(f.WaitsFor) > 0 {
-		return f.WaitsFor
-	}
-
-	add := func(applies bool, r wait.Reason) {
-		if applies {
-			list = append(list, wait.Wait{Reason: r})
-		}
-	}
-	add(f.State == StateDisabled, wait.Reason{Cause: wait.Disabled})
-	add(f.Missing, wait.Reason{Cause: wait.NoScript})
-	add(f.Unrunnable != "", wait.Reason{Cause: wait.Grant, Detail: f.Unrunnable})
-	add(f.Outage != "", wait.Reason{Cause: wait.Outage, Detail: f.Outage})
-	add(f.Waits != "", wait.FromOlderNode(f.Waits))
-	return list
-}
-
-// FirstWait returns the most urgent of AllWaits, or zero.
+// FirstWait returns the most urgent of WaitsFor, or zero.
 func (f *Function) FirstWait() wait.Wait {
-	if list := f.AllWaits(); len(list) > 0 {
-		return list[0]
+	if len(f.WaitsFor) > 0 {
+		return f.WaitsFor[0]
 	}
 	return wait.Wait{}
 }
@@ -91,11 +58,11 @@ func (f *Function) FirstWait() wait.Wait {
 // WaitsForFile reports whether its longest wait is for a file to arrive or to become whole. Waits
 // then has the path, and no text of the function's.
 func (f *Function) WaitsForFile() bool {
-	return slices.ContainsFunc(f.AllWaits(), func(w wait.Wait) bool { return w.Cause.OfFile() })
+	return slices.ContainsFunc(f.WaitsFor, func(w wait.Wait) bool { return w.Cause.OfFile() })
 }
 
 // WaitsForLock reports whether its longest wait is for a file that one of its programs wants to
 // write, and that is locked on a mount. Waits then has the path.
 func (f *Function) WaitsForLock() bool {
-	return wait.Find(f.AllWaits(), wait.Lock).Cause != ""
+	return wait.Find(f.WaitsFor, wait.Lock).Cause != ""
 }

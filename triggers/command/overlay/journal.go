@@ -10,7 +10,7 @@ import (
 )
 
 // JournalFile, in the state directory, has what a command line has done that its files do not show.
-// Release 0.8.0 gave it its name, and ignores the lines that it does not know.
+// Release 0.8.0, which noted only removals there, gave it its name.
 const JournalFile = "/.removed"
 
 // A Journal is the set of the lines in a JournalFile. Each is the digest of a fact about a key,

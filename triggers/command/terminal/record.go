@@ -70,7 +70,7 @@ type Record struct {
 	Programs string
 	Stamps   []Stamp
 
-	// Release 0.9.0 cannot read these. It lacks wake.Job.Volumes too, and so refuses the function.
+	// The records of release 0.9.0 and earlier lack these.
 	Without       []string  // paths of the machine that the command can do without
 	InPlace       bool      // the command has the two folders at CurrentPath and HomePath
 	Pinned        []string  // the names in a current folder of wakefs for which it gets its own files
@@ -153,7 +153,7 @@ func (r *Record) String() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "home %s\n", r.Home)
 	fmt.Fprintf(&text, "at %q %q\nat %q %q\n", Current, r.CurrentPath, Home, r.HomePath)
-	if r.Names != "" { // as the first line that release 0.8.0 does not know, it asks for an upgrade
+	if r.Names != "" {
 		fmt.Fprintf(&text, "names %q\n", Current+r.Names)
 	}
 	for _, glob := range r.Keep {

@@ -44,8 +44,7 @@ type record struct {
 	First fs.InvocationID `json:"first,omitempty"`
 }
 
-// noteName names the note with a function's records. Release 0.7.0 ignores it, so passes pause
-// while such a node leads.
+// noteName names the note with a function's records.
 func noteName(function string) string { return "passes/" + function }
 
 func encode(list []record) ([]byte, error) {

@@ -2,7 +2,7 @@ package gate
 
 import "github.com/wakefs/wakefs/fs"
 
-// A Pass is what a call knows of its admission. A leader of release 0.6.0 issues the zero Pass.
+// A Pass is what a call knows of its admission.
 type Pass struct {
 	// Ready says that the call is for a rule with `ready`, and must read only whole files.
 	Ready bool

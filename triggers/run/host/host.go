@@ -66,7 +66,6 @@ type Host struct {
 	reads   rebase.Reads
 	// setDirACL is set once the call has changed an ACL of a directory.
 	setDirACL bool
-	halfDone  error
 }
 
 // New begins a transaction with the rights of t. call is its first invocation, or 0.

@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"fmt"
 	iofs "io/fs"
 	"path"
 	"strings"
@@ -270,7 +271,8 @@ func (h *Host) Rename(oldName, newName string) error {
 		_, err = h.c.Rename(h.ctx, &h.cred, op)
 		isScript := strings.HasPrefix(newName, fs.ScriptDir+"/") // the refusal has another reason there
 		if fs.KindOf(err) == fs.KindCrossDevice && !isScript {
-			err = h.carry(oldName, op)
+			h.paths.refused = fmt.Errorf("%q cannot move to another quota: the move would take more than %d files "+
+				"and folders; move its files instead", oldName, fs.MaxCarried)
 		}
 		if err == nil {
 			h.wrote.Rename(oldName, newName)

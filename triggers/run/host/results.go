@@ -147,10 +147,6 @@ func (h *Host) inode(ino fs.Ino) (result.Inode, error) {
 func (h *Host) withACL(a fs.Attr) (result.Inode, error) {
 	h.reads.Saw(&a)
 	list, err := acl.Read(h.ctx, h.spec, &a, acl.Access)
-	if fs.KindOf(err) == fs.KindAccess { // an earlier release hides it, and it may deny anything
-		a.Mode &^= 0o077
-		return result.Inode{Attr: a}, nil
-	}
 	h.reads.SawACL(a.Ino, list)
 	return result.Inode{Attr: a, ACL: list}, err
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // Release 0.8.0 wrote each problem into a file of this folder, whose arrival became a dead letter.
-// Its functions still have a rule for these files, and its nodes write them during an upgrade.
+// Its functions still have a rule for these files.
 const problemsFolder = "problems"
 
 func (s Server) isProblemFile(name string) bool {

@@ -230,7 +230,7 @@ func (i *inquiry) relate(out *outcome, o *admin.Outcome) {
 // waitingForIt returns an event of the function that waits for the file, or nil.
 func (i *inquiry) waitingForIt(f *admin.Function) *admin.Invocation {
 	for k := range i.waiting {
-		if inv := &i.waiting[k]; inv.Trigger == f.Name && inv.Why(f.Unrunnable).Path == i.path {
+		if inv := &i.waiting[k]; inv.Trigger == f.Name && inv.Wait.Path == i.path {
 			return inv
 		}
 	}

@@ -138,7 +138,7 @@ func (r *request) deadLetters(name string) ([]admin.Invocation, error) {
 func (r *request) waiting(name string, n int) ([]admin.Invocation, error) {
 	w, err := admin.ReadWaiting(admin.WaitingRequest{Trigger: name, Limit: n}, caller(r, admin.ListWaiting))
 	for i := range w.Invocations {
-		w.Invocations[i].Reason = r.user.reason(w.Invocations[i].Why(w.Unrunnable[name]))
+		w.Invocations[i].Reason = r.user.reason(w.Invocations[i].Wait.Reason)
 	}
 	return r.user.events(w.Invocations), err
 }

@@ -126,7 +126,7 @@ func (n *Node) openFunctionService(outbound *egress.Outbound) error {
 		return err
 	}
 	n.functions.Open(n.group, functions.Options{
-		Meta: n.session, IsLeader: n.meta.Leads, Upgraded: n.meta.Upgraded, Drain: n.meta.Drain,
+		Meta: n.session, IsLeader: n.meta.Leads, Drain: n.meta.Drain,
 		Router: n.router, Sessions: n.sessions, Peers: n.peers,
 		LeadershipChanged: n.meta.LeadershipChanged, MetadataFull: n.meta.DiskFull,
 

@@ -136,10 +136,10 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 
 	switch w := f.FirstWait(); {
 	case !enabled:
-	case w.Cause == wait.NoScript && f.Backlog > 0:
+	case f.Missing && f.Backlog > 0:
 		add(admin.WarningFunctionWaits, "has no script, and "+waiting,
 			"save the script again, or run", "function", "remove", f.Name)
-	case w.Cause == wait.NoScript:
+	case f.Missing:
 	case w.Cause == wait.Grant:
 		add(admin.WarningFunctionWaits, "cannot run, and "+waiting, w.Text())
 	case w.Cause == wait.Outage:

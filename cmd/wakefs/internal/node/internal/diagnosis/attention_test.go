@@ -8,6 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
@@ -48,16 +49,16 @@ func TestAttention(t *testing.T) {
 			"function-problem/f/login function-problem/f/files"},
 		{"an old sample", function(admin.Function{Recall: &admin.Recall{Sample: "fetch"}}), "function-recalled/f"},
 		{"a refusal", function(admin.Function{Refused: "a password", Dead: 1}), "function-fails/f function-refused/f"},
-		{"no node", function(admin.Function{Unrunnable: "start one"}), "function-waits/f"},
-		{"no server", function(admin.Function{Outage: "it is busy"}), "function-waits/f"},
+		{"no node", function(admin.Function{WaitsFor: waitsFor(wait.Grant, "", "start one")}), "function-waits/f"},
+		{"no server", function(admin.Function{WaitsFor: waitsFor(wait.Outage, "", "it is busy")}), "function-waits/f"},
 		{"a short wait", function(admin.Function{Postponed: 60}), ""},
 		{"a long wait", function(admin.Function{Postponed: 3600}), "function-waits/f"},
-		{"its own reason", function(admin.Function{Postponed: 3600, Waits: "a password"}), "function-waits/f"},
+		{"its own reason", function(admin.Function{Postponed: 3600, WaitsFor: waitsFor(wait.Function, "", "a password")}), "function-waits/f"},
 		{"an older node", func(f *Facts) { f.Nodes[0].AllowedHTTP, f.Nodes[1].AllowedHTTP = "a", "a" }, ""},
 		{"other requests", func(f *Facts) { f.Nodes[0].AllowedHTTP, f.Nodes[1].AllowedHTTP = "a", "b" }, "http-differs"},
 		{"no script", function(admin.Function{Missing: true, Backlog: 1}), "function-waits/f"},
-		{"no script and no events", function(admin.Function{Missing: true, Unrunnable: "start one"}), ""},
-		{"disabled", function(admin.Function{State: admin.StateDisabled, Backlog: 1, Unrunnable: "x", Pace: failed}), ""},
+		{"no script and no events", function(admin.Function{Missing: true, WaitsFor: waitsFor(wait.Grant, "", "start one")}), ""},
+		{"disabled", function(admin.Function{State: admin.StateDisabled, Backlog: 1, WaitsFor: waitsFor(wait.Grant, "", "x"), Pace: failed}), ""},
 		{"no list", func(f *Facts) { f.FunctionsErr = errors.New("timeout") }, "functions-unknown"},
 		{"no sandbox here", func(f *Facts) { f.Nodes[0].Local.Sandbox = "x" }, "no-sandbox"},
 		{"no sandbox there", local(Local{Sandbox: "x"}), "no-sandbox/id1"},
@@ -97,14 +98,18 @@ func TestAttention(t *testing.T) {
 	}
 }
 
+func waitsFor(cause wait.Cause, path, detail string) []wait.Wait {
+	return []wait.Wait{{Reason: wait.Reason{Cause: cause, Path: path, Detail: detail}}}
+}
+
 func TestAttentionToFiles(t *testing.T) {
 	const mate = `it waits for "/in/a.dbf" to arrive`
 	const half = `it waits until "/in/a.dbf" is written again, which is unfinished: cp was killed`
 	const lock = `"/app.db" is in use on a mount; the call waits until that has closed or unlocked it`
 	for want, function := range map[string]admin.Function{
-		"an event: " + mate: {Postponed: 900, Waits: mate},
-		"an event: " + lock: {Postponed: 900, Waits: lock},
-		"an event: " + half: {Postponed: 1, Waits: half},
+		"an event: " + mate: {Postponed: 900, WaitsFor: waitsFor(wait.MissingFile, "/in/a.dbf", "")},
+		"an event: " + lock: {Postponed: 900, WaitsFor: waitsFor(wait.Lock, "/app.db", "")},
+		"an event: " + half: {Postponed: 1, WaitsFor: waitsFor(wait.UnfinishedFile, "/in/a.dbf", "cp was killed")},
 		"1 unfinished file": {Dead: 1, Unfinished: 1},
 		"2 unfinished files, and has 1 more dead letter": {Dead: 3, Unfinished: 2},
 	} {

@@ -111,7 +111,8 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 	folder := client.New(client.Options{Meta: scripts, Stripes: sv.o.Stripes, Clock: sv.o.Clock})
 	f.deployer = deploy.NewDeployer(folder, sv.o.Pool, dispatch.DeployerView{Dispatcher: f.dispatcher},
 		sv.o.Output, sv.o.Clock, sv.o.Log.With("part", "triggers"))
-	f.deployer.Upgraded, f.deployer.Drain, f.deployer.Self = sv.o.Upgraded, sv.o.Drain, sv.o.User
+	f.deployer.Drain = sv.o.Drain
+	f.deployer.Self = sv.o.User
 	journal := calllog.NewJournal(client.New(client.Options{
 		Meta: logging, Stripes: sv.o.Stripes, Clock: sv.o.Clock,
 		Ragged:  sv.o.Janitor.QueueCompaction,

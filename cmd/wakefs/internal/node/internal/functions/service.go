@@ -39,7 +39,6 @@ type Options struct {
 	Meta         fs.Meta // the node's own session
 	IsLeader     func() bool
 	MetadataFull func() bool                 // see meta.Node.DiskFull
-	Upgraded     func() bool                 // reports whether the metadata has format 5
 	Drain        func(context.Context) error // see meta.Node.Drain
 	Router       *metarouter.Router
 	Sessions     *metarouter.Sessions
