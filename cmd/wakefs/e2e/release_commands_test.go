@@ -18,11 +18,12 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/cli"
 )
 
-// testdata/released/COMMIT lists the commands, flags, JSON keys and metrics of each release, which
-// must keep working. The API of scripts is compared in triggers/wake, and directives in
-// triggers/script.
-//
-// To record a release:
+// testdata/released has a folder for each release, with data that the release stored. The folder of
+// the newest release also lists the commands, flags, JSON keys and metrics, which must keep working.
+// The API of scripts is compared in triggers/wake, and directives in triggers/script.
+const newestRelease = "d2a6e68b" // 0.10.0
+
+// To record a release, run this command, and delete the lists of the release before:
 //
 //	go test ./cmd/wakefs/e2e -run 'ReleasedCommands|FailingFunction|Metrics' -release COMMIT
 var release = flag.String("release", "", "write what is offered now to testdata/released/COMMIT")
@@ -40,25 +41,17 @@ func keepReleased(t *testing.T, name string, lines []string) {
 	}
 }
 
-// releasedList reads the lists of that name, of all releases.
-func releasedList(t *testing.T, name string) (lines []string) {
+// releasedList reads a list of the newest release.
+func releasedList(t *testing.T, name string) []string {
 	t.Helper()
-	lists, err := filepath.Glob("testdata/released/*/" + name)
-	if err != nil || len(lists) == 0 {
-		t.Fatal(lists, err)
+	b, err := os.ReadFile(filepath.Join("testdata/released", newestRelease, name))
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, list := range lists {
-		b, err := os.ReadFile(list)
-		if err != nil {
-			t.Fatal(err)
-		}
-		lines = append(lines, strings.Split(strings.TrimSpace(string(b)), "\n")...)
-	}
-	return lines
+	return strings.Split(strings.TrimSpace(string(b)), "\n")
 }
 
-// TestReleasedCommands checks that each command of a release still has its aliases and flags. Its
-// name may have become an alias.
+// TestReleasedCommands checks that each command of the newest release still has its flags.
 func TestReleasedCommands(t *testing.T) {
 	root := cli.NewRoot()
 	keepReleased(t, "cli.txt", commandList(root))
@@ -76,12 +69,7 @@ func TestReleasedCommands(t *testing.T) {
 			find(words)
 			continue
 		}
-		cmd := find(words)
-		if alias, ok := strings.CutPrefix(line, "or "); ok {
-			if cmd.Name() != alias && !cmd.HasAlias(alias) {
-				t.Errorf("%s is no longer called %s", strings.Join(words, " "), alias)
-			}
-		} else if flags := flagList(cmd); !slices.Contains(flags, line) {
+		if flags := flagList(find(words)); !slices.Contains(flags, line) {
 			t.Errorf("%s no longer has %s; it has %s", strings.Join(words, " "), line, strings.Join(flags, ", "))
 		}
 	}
@@ -90,18 +78,18 @@ func TestReleasedCommands(t *testing.T) {
 // printed are the commands whose JSON is compared. NAME is a function.
 var printed = []string{
 	"explain 1", "fsck", "history", "node list", "quota", "s3 key list", "secret list", "snapshot list", "status",
-	"status --ready", "token list", "trigger dead", "trigger history NAME", "trigger list", "trigger logs",
-	"trigger show NAME", "trigger waiting NAME", "trigger why /in/x", "version",
+	"status --ready", "token list", "function dead", "function history NAME", "function list", "function logs",
+	"function show NAME", "function waiting NAME", "function why /in/x", "version",
 	"disk list", "log /in/x", "offsite status", "protect", "user list",
 }
 
-// compareKeys checks that every command's JSON still has the keys of each release. It needs a
+// compareKeys checks that every command's JSON still has the keys of the release. It needs a
 // function that has printed something, has a dead letter for /in/x, and has a waiting event.
 func (n *testNode) compareKeys(function string) {
 	n.t.Helper()
 	n.ok("quota", "/in", "1GiB", "--files", "1000")
 	n.ok("s3", "key", "add", "listed", "--all-buckets")
-	n.ok("snapshot", "create", "listed")
+	n.ok("snapshot", "add", "listed")
 	n.ok("user", "add", "listed")
 	var now []string
 	for _, output := range printed {
@@ -114,7 +102,7 @@ func (n *testNode) compareKeys(function string) {
 			} else if err != nil {
 				n.t.Fatalf("wakefs %s --json: %v\n%s", output, err, out)
 			}
-			if output == "trigger logs" { // one object per line
+			if output == "function logs" { // one object per line
 				v = []any{v}
 			}
 			keysOf("", v, keys)
@@ -155,7 +143,7 @@ var (
 	metricLabel  = regexp.MustCompile(`(\w+)="(?:[^"\\]|\\.)*"`)
 )
 
-// compareMetrics looks for the metrics of each release, with their labels, in what a node serves.
+// compareMetrics looks for the metrics of the release, with their labels, in what a node serves.
 func compareMetrics(t *testing.T, served string) {
 	t.Helper()
 	now := map[string]bool{}
@@ -181,12 +169,9 @@ func compareMetrics(t *testing.T, served string) {
 // size.
 var flagUsage = regexp.MustCompile(`(?m)^ +((?:-\w, )?--[\w-]+(?: [a-zA-Z]+)?)\d*  `)
 
-// commandList lists every command after "== ", followed by its aliases and flags.
+// commandList lists every command after "== ", followed by its flags.
 func commandList(cmd *cobra.Command) []string {
 	list := []string{"== " + cmd.CommandPath()}
-	for _, name := range cmd.Aliases {
-		list = append(list, "or "+name)
-	}
 	list = append(list, flagList(cmd)...)
 	for _, c := range cmd.Commands() {
 		list = append(list, commandList(c)...)

@@ -60,7 +60,7 @@ type released struct {
 // releasedFormats has the newest metadata format of each release.
 var releasedFormats = map[string]int{
 	"7327b49": 1, beforeHistory: 3, beforeFormat5: 4, withFormat5: 5, withKeptLocks: 5, beforeReady: 5, withReady: 5,
-	withPasses: 5, withOutcomes: 5,
+	withPasses: 5, withOutcomes: 5, newestRelease: 5,
 }
 
 // formatOf returns the newest format of the release that has stored an archive.

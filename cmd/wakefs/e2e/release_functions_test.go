@@ -1,19 +1,30 @@
 package e2e
 
 import (
+	"path/filepath"
 	"runtime"
 	"testing"
 )
 
-// withFunctions are the releases that have compiled one function, and written one around a script.
-var withFunctions = []string{beforeReady, withReady, withPasses, withOutcomes}
+// withFunctions returns the releases that have compiled one function, and written one around a
+// script.
+func withFunctions(t *testing.T) (releases []string) {
+	archives, err := filepath.Glob("testdata/released/*/functions.tzst")
+	if err != nil || len(archives) == 0 {
+		t.Fatal(archives, err)
+	}
+	for _, archive := range archives {
+		releases = append(releases, filepath.Base(filepath.Dir(archive)))
+	}
+	return releases
+}
 
 // TestReleasedBuild runs the functions that releases have compiled, without building them again.
 func TestReleasedBuild(t *testing.T) {
 	if runtime.GOARCH != "amd64" {
 		t.Skip("needs amd64, for which the releases have built the function")
 	}
-	for _, release := range withFunctions {
+	for _, release := range withFunctions(t) {
 		t.Run(release, func(t *testing.T) {
 			n := startNode(t, "--allow-run-files")
 			n.deployReleased(release, "built")
@@ -26,7 +37,7 @@ func TestReleasedBuild(t *testing.T) {
 
 // TestReleasedWrapper runs the functions that releases have written around a shell script.
 func TestReleasedWrapper(t *testing.T) {
-	for _, release := range withFunctions {
+	for _, release := range withFunctions(t) {
 		t.Run(release, func(t *testing.T) {
 			n := startNode(t, "--allow-run", "bash")
 			n.deployReleased(release, "words")
