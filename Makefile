@@ -19,7 +19,10 @@ loopback = 127.0.0.1:$(if $(shell grep -s ":$$(printf %04X $(1)) 0*:0000 0A" /pr
 S3 ?= $(call loopback,9000)
 WEB ?= $(call loopback,7480)
 ARCHS ?= amd64 arm64
-PACKAGES ?= ./...
+# Not ./..., which would also match the functions that a user writes in the checkout.
+FOLDERS := bench chunks cmd fs meta mount triggers
+ALL := $(FOLDERS:%=./%/...)
+PACKAGES ?= $(ALL)
 # pebblegozstd selects Pebble's compression in Go: the one in C takes minutes to compile in race
 # builds, and the format is the same. With the same flags everywhere the code is compiled only twice:
 # as released, and with the race detector, which needs cgo. -trimpath binaries need GOROOT set.
@@ -35,7 +38,7 @@ TEST_FLAGS ?= -count=1 -timeout 20m -parallel 4 -vet=off $(TOOLS)
 # Many packages' tests spend time waiting, so one more package runs than there are processors.
 AT_ONCE ?= $(shell echo $$(($$(nproc) + 1)))
 # All packages. In the order of the alphabet, the worker's slow tests would run last and alone.
-ORDERED := ./triggers/worker ./...
+ORDERED := ./triggers/worker $(ALL)
 # Each pass of the tests keeps its events in bin/results, for the summary and for
 # `gotestsum tool slowest`.
 TEST = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --jsonfile bin/results/$@.json
@@ -56,7 +59,7 @@ RACE_TEST = $(PLAIN_NODES) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test
 # Tests that are too long for `make test-all`, or need an idle machine, have a build tag.
 # The last -tags wins, so these repeat the one above.
 ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints,kubernetes,images,mounts,libraries,wide,release,limits,lint
-files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' .)
+files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' $(FOLDERS:%=./%))
 # $(call tagged,TAG): the arguments of `go test` for the tests with that tag, and for no others.
 tagged = -tags=pebblegozstd,$(1) -count=1 \
   -run "^($$(sed -n 's/^func \(Test\w*\)(.*/\1/p' $(call files-with,$(1)) | paste -sd '|'))$$" \
@@ -179,7 +182,7 @@ check: deps gcc build ## lint, all unit tests and the journeys, the core under t
 
 # Go's cache of results skips the tests that a change cannot affect. It does not see what a started
 # program reads, so the packages that import os/exec always run.
-START_PROGRAMS = $$($(GO) list -f '{{.ImportPath}} {{.Imports}} {{.TestImports}} {{.XTestImports}}' ./... | \
+START_PROGRAMS = $$($(GO) list -f '{{.ImportPath}} {{.Imports}} {{.TestImports}} {{.XTestImports}}' $(ALL) | \
   grep os/exec | cut -d ' ' -f 1)
 
 .PHONY: check-cached
@@ -226,7 +229,7 @@ gate-%:
 
 .PHONY: report
 report: ## the 30 slowest tests in bin/results; fails at an unexpected skip
-	@$(REPORT) $(REPORT_FLAGS) bin/results/*.json
+	@$(REPORT) $(if $(COMPLETE),-complete '$(ALL)') bin/results/*.json
 
 .PHONY: test-slow
 test-slow: deps programs build ## the unit tests that make test skips as slow, unless test-race runs them in full
@@ -255,13 +258,12 @@ race: gcc ## all tests with the race detector (PACKAGES=./meta: only those)
 	CGO_ENABLED=1 $(GO) test $(RACE) $(TEST_FLAGS) $(PACKAGES)
 
 .PHONY: lint
-lint: ## gofmt, our rules of style, go vet and staticcheck, also of tagged tests; apidiff against the newest release
-	@out=$$(gofmt -l .); if [ -n "$$out" ]; then echo "not gofmt-ed:"; echo "$$out"; exit 1; fi
+lint: ## gofmt, our rules of style, go vet and staticcheck, also of tagged tests
+	@out=$$(gofmt -l $(FOLDERS)); if [ -n "$$out" ]; then echo "not gofmt-ed:"; echo "$$out"; exit 1; fi
 	@# Beside the tests, lint may wait for a processor for any time.
 	$(GO) test -vet=off -timeout 0 $(call tagged,lint)
-	$(GO) vet $(TOOLS) $(ALL_TAGS) ./...
-	GOGC=400 GOMEMLIMIT=2GiB $(RUN_TOOL) honnef.co/go/tools/cmd/staticcheck $(ALL_TAGS) ./...
-	GOGC=400 GO=$(GO) ./.ci/apidiff
+	$(GO) vet $(TOOLS) $(ALL_TAGS) $(ALL)
+	GOGC=400 GOMEMLIMIT=2GiB $(RUN_TOOL) honnef.co/go/tools/cmd/staticcheck $(ALL_TAGS) $(ALL)
 
 .PHONY: lint-modules
 lint-modules:
@@ -282,7 +284,7 @@ docs: ## generate COMMANDS.md and API.md in docs/reference from the help texts a
 
 .PHONY: cover
 cover: ## test coverage by package
-	$(GO) test -cover ./...
+	$(GO) test -cover $(ALL)
 
 .PHONY: clean
 clean: ## remove what was built

@@ -79,7 +79,7 @@ other-server: bin/minio/bin/minio ## the S3 client of the off-site copy against 
 
 .PHONY: fuzz
 fuzz: ## each fuzz target for 20 s
-	@set -e; for p in $$($(GO) list ./...); do \
+	@set -e; for p in $$($(GO) list $(ALL)); do \
 	  for f in $$($(GO) test -list '^Fuzz' $$p | grep ^Fuzz || true); do \
 	    echo "$$p $$f"; $(GO) test -run '^$$' -fuzz "^$$f$$" -fuzztime 20s $$p; done; done
 

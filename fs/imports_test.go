@@ -12,191 +12,264 @@ import (
 
 const module = "github.com/wakefs/wakefs"
 
+// parts lists, for each folder at the top, the other folders that its packages may import.
+var parts = map[string]string{
+	"fs":       "",
+	"chunks":   "fs",
+	"meta":     "fs chunks",
+	"mount":    "fs",
+	"triggers": "fs",
+	"cmd":      "fs chunks meta mount triggers",
+	"bench":    "fs chunks mount",
+}
+
+// exceptions are the imports against that direction, by the importing package and those below it.
+var exceptions = map[string]string{
+	// Pure arithmetic: a client codes and places its stripes, and the scheduler weighs nodes.
+	"fs/client":                        "chunks/ec chunks/conscience chunks/protection",
+	"triggers/dispatch/internal/sched": "chunks/conscience",
+	// Attach may mount, and the admin API carries the records of users and keys.
+	"fs/node": "mount mount/frontend mount/account mount/s3/accesskey",
+}
+
 // allowed lists the packages of this module that each package may import. "./x" is a sibling of the
 // package, and "x/..." is x with all below it. A package without a rule inherits that of the
 // nearest directory above it. docs/DESIGN.md gives the reasons.
 var allowed = map[string]string{
-	"fs":                           "",
-	"fs/acl":                       "fs",
-	"fs/accept":                    "",
-	"fs/internal/replay":           "fs",
-	"fs/stall":                     "",
-	"fs/internal/grant":            "fs",
-	"fs/glob":                      "",
-	"fs/kept":                      "fs",
-	"fs/disk":                      "fs fs/disk/...",
-	"fs/wire":                      "fs fs/accept fs/internal/grant fs/internal/replay",
-	"fs/trust":                     "fs fs/disk fs/wire",
-	"cmd/wakefs/internal/transfer": "fs fs/acl fs/client",
-	"fs/conformance":               "fs fs/disk fs/testkit",
-	"fs/testkit":                   "",
-	"fs/sysmem":                    "",
-
+	"fs":                             "",
+	"fs/accept":                      "",
+	"fs/acl":                         "fs",
 	"fs/client":                      "fs fs/acl fs/disk fs/kept fs/stall fs/client/internal/...",
-	"fs/client/internal/session":     "fs fs/internal/replay fs/kept",
-	"fs/client/internal/writelog":    "fs fs/kept ./session",
-	"fs/client/internal/metacache":   "fs ./session",
-	"fs/client/internal/stripe":      "fs fs/stall chunks/ec chunks/conscience chunks/protection",
 	"fs/client/internal/flow":        "fs",
-	"fs/client/internal/readcache":   "fs",
-	"fs/client/internal/stripecache": "fs fs/disk",
 	"fs/client/internal/janitor":     "fs chunks/ec chunks/protection ./stripe",
-	"meta/testcluster":               "fs fs/client fs/testkit chunks meta",
-
-	"cmd/wakefs/internal/node":                     "fs/... meta chunks/... mount mount/httpd mount/s3/... cmd/wakefs/internal/console/... triggers/...",
-	"cmd/wakefs/internal/node/internal/activity":   "fs fs/glob fs/node/admin triggers",
-	"fs/lifecycle":                                 "fs fs/client",
-	"cmd/wakefs/internal/node/internal/diagnosis":  "fs fs/stall chunks/protection fs/node/admin triggers",
-	"cmd/wakefs/internal/node/internal/grants":     "fs fs/disk fs/node/admin triggers/install triggers/script triggers/worker",
-	"cmd/wakefs/internal/node/internal/health":     "fs fs/node/admin",
-	"cmd/wakefs/internal/node/internal/metrics":    "fs/node/admin ./health",
-	"cmd/wakefs/internal/node/internal/datadir":    "fs fs/disk fs/glob chunks/segment mount",
-	"cmd/wakefs/internal/node/internal/peers":      "fs fs/node/admin fs/trust fs/wire meta",
-	"cmd/wakefs/internal/node/internal/scrub":      "fs fs/node/admin meta ./disks ./peers",
-	"cmd/wakefs/internal/node/internal/metarouter": "fs fs/client fs/wire meta ./lifecycle ./peers",
-	"cmd/wakefs/internal/node/internal/fencing":    "fs fs/disk fs/node/admin fs/trust fs/wire meta ./datadir ./peers",
-	"cmd/wakefs/internal/node/internal/disks":      "fs fs/client fs/disk fs/glob fs/wire chunks/... triggers ./datadir ./lifecycle",
-	"cmd/wakefs/internal/node/internal/backup":     "fs fs/disk fs/trust chunks/segment meta ./datadir ./disks ./fencing",
-	"cmd/wakefs/internal/node/internal/functions": `fs fs/client fs/disk fs/trust fs/wire chunks/ec triggers triggers/wake
-		./lifecycle ./metarouter ./peers`,
-	"cmd/wakefs/internal/node/internal/api": `fs fs/acl fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/conscience chunks/protection meta
-		mount/s3 mount/s3/accesskey triggers triggers/install triggers/script triggers/wake ./activity ./datadir
-		./diagnosis ./disks ./functions ./grants ./health ./metarouter ./offsite ./peers ./scrub mount/account
-		fs/stall`,
-	"cmd/wakefs/internal/node/internal/offsite": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/protection meta
-		mount/s3/bucket ./datadir ./offsite/repo`,
-	"cmd/wakefs/internal/node/internal/offsite/repo": "fs mount/s3/bucket",
-
-	"meta":                     "fs fs/acl fs/disk/... meta/... chunks/conscience chunks/protection",
-	"meta/internal/kv":         "fs fs/disk/...",
-	"meta/internal/wal":        "fs fs/disk",
-	"meta/internal/state":      "fs fs/acl fs/glob meta/internal/kv",
-	"meta/internal/membership": "",
-	"meta/internal/raftgate":   "",
-	"meta/internal/feed":       "fs",
-	"meta/internal/idalloc":    "fs",
-	"meta/internal/leases":     "fs",
-	"meta/internal/locks":      "fs",
-	"meta/internal/datadir":    "fs fs/disk/...",
-	"meta/internal/raftsnap":   "fs fs/disk",
-	"meta/internal/confine":    "fs meta/internal/kv meta/internal/state",
-	"meta/internal/gc":         "fs meta/internal/kv meta/internal/state",
-	"meta/internal/undo":       "fs meta/internal/kv meta/internal/state",
-	"meta/internal/history":    "fs meta/internal/kv meta/internal/state",
-	"meta/internal/txmemory":   "fs",
-	"meta/internal/inline":     "fs meta/internal/kv meta/internal/state",
-	"meta/internal/pending":    "fs meta/internal/kv meta/internal/state",
-	"meta/internal/placement":  "fs meta/internal/kv meta/internal/state chunks/conscience chunks/protection",
-	"meta/internal/archive":    "fs fs/disk/... meta/internal/kv meta/internal/state ./datadir ./raftsnap",
-	"meta/internal/statestore": "fs fs/disk meta/internal/kv meta/internal/state ./archive ./datadir",
-	"meta/internal/raftlog":    "fs fs/disk meta/internal/wal ./datadir ./membership ./raftgate ./raftsnap chunks/conscience",
+	"fs/client/internal/metacache":   "fs ./session",
+	"fs/client/internal/readcache":   "fs",
+	"fs/client/internal/session":     "fs fs/internal/replay fs/kept",
+	"fs/client/internal/stripe":      "fs fs/stall chunks/ec chunks/conscience chunks/protection",
+	"fs/client/internal/stripecache": "fs fs/disk",
+	"fs/client/internal/writelog":    "fs fs/kept ./session",
+	"fs/conformance":                 "fs fs/disk fs/testkit",
+	"fs/disk":                        "fs fs/disk/...",
+	"fs/funcapi":                     "fs fs/funcapi/chain",
+	"fs/funcapi/chain":               "fs",
+	"fs/funcapi/wait":                "",
+	"fs/glob":                        "",
+	"fs/internal/grant":              "fs",
+	"fs/internal/replay":             "fs",
+	"fs/kept":                        "fs",
+	"fs/lifecycle":                   "fs fs/client",
+	"fs/node":                        "fs fs/client fs/disk fs/glob fs/lifecycle fs/nodefile fs/sysmem fs/trust fs/wire mount mount/frontend",
+	"fs/node/admin":                  "fs fs/funcapi fs/funcapi/wait fs/trust fs/wire mount/account mount/s3/accesskey",
+	"fs/node/example":                "fs fs/client fs/node ./admin",
+	"fs/nodefile":                    "fs fs/disk",
+	"fs/stall":                       "",
+	"fs/sysmem":                      "",
+	"fs/testkit":                     "",
+	"fs/trust":                       "fs fs/disk fs/wire",
+	"fs/wire":                        "fs fs/accept fs/internal/grant fs/internal/replay",
 
 	"chunks":            "fs fs/disk/... chunks/...",
-	"chunks/ec":         "fs",
 	"chunks/conscience": "fs",
+	"chunks/ec":         "fs",
 	"chunks/protection": "fs chunks/conscience",
 	"chunks/segment":    "fs fs/disk/...",
 
+	"meta":                     "fs fs/acl fs/disk/... meta/... chunks/conscience chunks/protection",
+	"meta/internal/archive":    "fs fs/disk/... meta/internal/kv meta/internal/state ./datadir ./raftsnap",
+	"meta/internal/confine":    "fs meta/internal/kv meta/internal/state",
+	"meta/internal/datadir":    "fs fs/disk/...",
+	"meta/internal/feed":       "fs",
+	"meta/internal/gc":         "fs meta/internal/kv meta/internal/state",
+	"meta/internal/history":    "fs meta/internal/kv meta/internal/state",
+	"meta/internal/idalloc":    "fs",
+	"meta/internal/inline":     "fs meta/internal/kv meta/internal/state",
+	"meta/internal/kv":         "fs fs/disk/...",
+	"meta/internal/leases":     "fs",
+	"meta/internal/locks":      "fs",
+	"meta/internal/membership": "",
+	"meta/internal/pending":    "fs meta/internal/kv meta/internal/state",
+	"meta/internal/placement":  "fs meta/internal/kv meta/internal/state chunks/conscience chunks/protection",
+	"meta/internal/raftgate":   "",
+	"meta/internal/raftlog": `
+		fs fs/disk meta/internal/wal ./datadir ./membership ./raftgate ./raftsnap chunks/conscience`,
+	"meta/internal/raftsnap":   "fs fs/disk",
+	"meta/internal/state":      "fs fs/acl fs/glob meta/internal/kv",
+	"meta/internal/statestore": "fs fs/disk meta/internal/kv meta/internal/state ./archive ./datadir",
+	"meta/internal/txmemory":   "fs",
+	"meta/internal/undo":       "fs meta/internal/kv meta/internal/state",
+	"meta/internal/wal":        "fs fs/disk",
+	"meta/testcluster":         "fs fs/client fs/testkit chunks meta",
+
 	"mount":                      "fs fs/acl fs/client fs/kept mount/device mount/keeper mount/internal/kcache mount/internal/smbd",
-	"mount/internal/smbd":        "fs",
-	"mount/internal/kcache":      "fs fs/kept",
-	"mount/device":               "fs fs/kept mount/keeper",
-	"mount/keeper":               "fs",
-	"mount/s3":                   "fs fs/client mount/httpd mount/s3/...",
-	"mount/s3/s3test":            "mount/s3/internal/sign",
-	"mount/s3/accesskey":         "fs mount/internal/sealed",
-	"mount/internal/sealed":      "fs",
 	"mount/account":              "fs mount/internal/sealed mount/s3/accesskey",
-	"mount/s3/bucket":            "fs mount/s3/internal/sign",
-	"mount/s3/internal/fault":    "fs fs/client",
-	"mount/s3/internal/sign":     "./fault",
-	"mount/s3/internal/checksum": "fs ./fault",
-	"mount/s3/internal/objects":  "fs fs/acl fs/client ./checksum ./fault",
+	"mount/device":               "fs fs/kept mount/keeper",
+	"mount/frontend":             "fs fs/client fs/sysmem mount",
 	"mount/httpd":                "",
-	"cmd/wakefs/internal/console": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire mount/httpd mount/s3 mount/s3/accesskey
-		fs/acl cmd/wakefs/internal/console/... triggers triggers/examples triggers/install triggers/layout triggers/script triggers/wake`,
-	"cmd/wakefs/internal/console/internal/trend":      "fs fs/disk fs/node/admin",
-	"cmd/wakefs/internal/console/internal/wording":    "fs",
-	"cmd/wakefs/internal/console/internal/listing":    "",
+	"mount/internal/kcache":      "fs fs/kept",
+	"mount/internal/sealed":      "fs",
+	"mount/internal/smbd":        "fs",
+	"mount/keeper":               "fs",
+	"mount/posixtest":            "fs/testkit",
+	"mount/s3":                   "fs fs/client mount/httpd mount/s3/...",
+	"mount/s3/accesskey":         "fs mount/internal/sealed",
+	"mount/s3/bucket":            "fs mount/s3/internal/sign",
+	"mount/s3/internal/checksum": "fs ./fault",
+	"mount/s3/internal/fault":    "fs fs/client",
+	"mount/s3/internal/objects":  "fs fs/acl fs/client ./checksum ./fault",
+	"mount/s3/internal/sign":     "./fault",
+	"mount/s3/s3test":            "mount/s3/internal/sign",
+
+	"triggers":                              "",
+	"triggers/build":                        "fs/funcapi triggers triggers/build/buildfile triggers/script",
+	"triggers/build/buildfile":              "triggers/script triggers/worker",
+	"triggers/build/buildstore":             "fs fs/client triggers/script ./buildfile",
+	"triggers/calllog":                      "fs fs/client fs/funcapi triggers/calllog/internal/logstore triggers/deploy/registry",
+	"triggers/calllog/internal/logstore":    "",
+	"triggers/command":                      "fs/sysmem triggers/script triggers/wake triggers/command/...",
+	"triggers/command/image":                "",
+	"triggers/command/internal/sandboxinit": "triggers/command/terminal triggers/internal/confine",
+	"triggers/command/overlay":              "triggers/script triggers/command/terminal triggers/wake",
+	"triggers/command/terminal":             "",
+	"triggers/deploy": `
+		fs fs/acl fs/client fs/funcapi triggers/build/buildfile triggers/build/buildstore triggers/calllog
+		triggers/deploy/registry triggers/dispatch/admit triggers/layout triggers/run triggers/run/gate
+		triggers/run/host triggers/script triggers/wake`,
+	"triggers/deploy/registry": "fs fs/acl fs/funcapi triggers/script triggers/wake",
+	"triggers/dispatch": `
+		fs fs/funcapi fs/funcapi/chain fs/funcapi/wait triggers/calllog triggers/deploy/registry triggers/run
+		triggers/run/gate triggers/script triggers/wake triggers/worker triggers/dispatch/...`,
+	"triggers/dispatch/admit": `
+		fs fs/client fs/funcapi/wait triggers/deploy/registry triggers/dispatch/internal/sched triggers/run/gate
+		triggers/run/host triggers/script`,
+	"triggers/dispatch/internal/feedindex": "fs",
+	"triggers/dispatch/internal/retry":     "fs fs/funcapi/wait triggers/run ./sched",
+	"triggers/dispatch/internal/sched":     "chunks/conscience fs fs/funcapi/wait triggers/run/gate ./feedindex",
+	"triggers/dispatch/passes": `
+		fs fs/funcapi triggers/deploy/registry triggers/dispatch/internal/sched triggers/run/host
+		triggers/script triggers/wake`,
+	"triggers/examples":          "triggers/wake triggers/wake/wakemail triggers/wake/wakerclone",
+	"triggers/examples/internal": "triggers/wake",
+	"triggers/hosttest":          "triggers/wake",
+	"triggers/install": `
+		fs fs/acl fs/client fs/funcapi triggers/command/overlay triggers/deploy triggers/deploy/registry
+		triggers/layout triggers/run/host triggers/script triggers/wake`,
+	"triggers/internal/confine":      "",
+	"triggers/internal/filenames":    "",
+	"triggers/internal/memfs":        "fs fs/acl triggers/wake ./result",
+	"triggers/internal/optimization": "",
+	"triggers/internal/result":       "fs fs/acl triggers/wake",
+	"triggers/internal/workspace":    "triggers/wake ./memfs",
+	"triggers/layout":                "triggers/script",
+	"triggers/run": `
+		fs fs/acl fs/client fs/funcapi fs/funcapi/chain fs/funcapi/wait triggers/build/buildstore
+		triggers/calllog triggers/deploy/registry triggers/script triggers/wake triggers/worker triggers/run/...`,
+	"triggers/run/egress": "fs triggers/script triggers/wake",
+	"triggers/run/gate":   "fs fs/funcapi/chain fs/funcapi/wait",
+	"triggers/run/host": `
+		fs fs/acl fs/client fs/funcapi/wait triggers/internal/memfs triggers/internal/result
+		triggers/internal/workspace triggers/run/internal/fold triggers/run/internal/rebase
+		triggers/run/internal/written triggers/script triggers/wake ./egress ./gate`,
+	"triggers/run/imagekeeper": `
+		fs fs/client triggers/command/image triggers/deploy/registry triggers/run triggers/script triggers/wake
+		triggers/worker ./host`,
+	"triggers/run/internal/fold":    "fs",
+	"triggers/run/internal/rebase":  "fs fs/acl",
+	"triggers/run/internal/tail":    "",
+	"triggers/run/internal/written": "",
+	"triggers/run/usage":            "fs triggers/script triggers/wake",
+	"triggers/script": `
+		fs/funcapi fs/glob triggers/internal/filenames triggers/internal/optimization triggers/wake
+		triggers/script/...`,
+	"triggers/script/internal": "triggers/script/...",
+	"triggers/wake":            "triggers/wake triggers/wake/internal/... triggers/internal/filenames",
+	"triggers/wake/internal":   "",
+	"triggers/wake/wakemail":   "triggers/wake",
+	"triggers/wake/wakenet":    "triggers/wake",
+	"triggers/wake/wakerclone": "triggers/wake triggers/internal/filenames",
+	"triggers/wake/waketest":   "triggers/internal/memfs triggers/wake",
+	"triggers/watch": `
+		fs fs/funcapi triggers/deploy/registry triggers/dispatch/admit triggers/run/gate triggers/script`,
+	"triggers/worker": `
+		triggers/wake triggers/wake/wakemail triggers/wake/wakerclone triggers/script triggers/script/object
+		triggers/script/calc triggers/command triggers/internal/confine triggers/command/image
+		triggers/internal/workspace triggers/worker/... fs/sysmem`,
+	"triggers/worker/internal": "triggers/wake/... triggers/script/... triggers/worker/...",
+	"triggers/worker/start":    "triggers/wake triggers/worker/internal/...",
+
+	"cmd/wakefs":                    "cmd/wakefs/internal/cli",
+	"cmd/wakefs/dist/internal":      "",
+	"cmd/wakefs/e2e/internal":       "",
+	"cmd/wakefs/e2e/internal/model": "fs/node/admin fs/testkit fs/wire mount/s3/s3test",
+	"cmd/wakefs/internal/cli": `
+		fs fs/acl fs/client fs/disk fs/funcapi fs/funcapi/wait fs/node fs/node/admin fs/trust fs/wire mount
+		mount/account mount/frontend mount/keeper mount/s3/accesskey triggers/build triggers/deploy/registry
+		triggers/examples triggers/install triggers/layout triggers/run triggers/script triggers/wake
+		triggers/worker ./holder ./manpage ./mountpoint ./node ./source ./transfer ./trial ./wrap`,
+	"cmd/wakefs/internal/console": `
+		fs fs/acl fs/client fs/disk fs/funcapi fs/funcapi/wait fs/node/admin fs/trust fs/wire mount/account
+		mount/httpd mount/s3 mount/s3/accesskey triggers/deploy triggers/examples triggers/install
+		triggers/layout triggers/run/usage triggers/script triggers/wake cmd/wakefs/internal/console/...`,
 	"cmd/wakefs/internal/console/internal/filename":   "",
+	"cmd/wakefs/internal/console/internal/listing":    "",
 	"cmd/wakefs/internal/console/internal/picture":    "",
 	"cmd/wakefs/internal/console/internal/preview":    "triggers/wake",
 	"cmd/wakefs/internal/console/internal/sessions":   "fs fs/disk",
-	"cmd/wakefs/internal/console/internal/userfs":     "fs fs/acl fs/client fs/glob triggers/script",
+	"cmd/wakefs/internal/console/internal/trend":      "fs fs/disk fs/node/admin",
 	"cmd/wakefs/internal/console/internal/uploadlink": "fs fs/client fs/node/admin mount/account ./userfs",
+	"cmd/wakefs/internal/console/internal/userfs":     "fs fs/acl fs/client fs/glob triggers/script",
+	"cmd/wakefs/internal/console/internal/wording":    "fs",
 	"cmd/wakefs/internal/console/internal/zipstream":  "",
-	"mount/posixtest": "fs/testkit",
+	"cmd/wakefs/internal/holder":                      "",
+	"cmd/wakefs/internal/manpage":                     "",
+	"cmd/wakefs/internal/mountpoint":                  "mount",
 
-	"triggers":                 "fs fs/acl fs/client fs/disk triggers/...",
-	"triggers/deploy/registry": "fs fs/acl triggers/script triggers/wake",
-	"triggers/calllog":         "fs fs/client ./logstore ./registry",
-	"triggers/dispatch/admit":  "fs fs/client triggers/script ./gate ./host ./registry ./sched ./wait",
-	"triggers/run": `fs fs/acl fs/client triggers/script triggers/wake triggers/worker
-		./buildstore ./calllog ./chain ./egress ./gate ./host ./registry ./tail ./usage ./wait`,
-	"triggers/run/usage": "fs triggers/script triggers/wake",
-	"triggers/watch":     "fs triggers/script ./admit ./chain ./gate ./registry",
-	"triggers/dispatch": `fs triggers/script triggers/wake triggers/worker
-		./admit ./calllog ./chain ./egress ./feedindex ./gate ./passes ./registry ./retry ./run ./sched ./wait`,
-	"triggers/dispatch/internal/retry": "fs ./run ./sched ./wait",
-	"triggers/deploy": `fs fs/acl fs/client triggers/layout triggers/script triggers/wake
-		./admit ./buildfile ./buildstore ./calllog ./gate ./host ./passes ./registry ./run`,
-	"triggers/dispatch/passes":              "fs triggers/script triggers/wake ./host ./registry ./sched",
-	"triggers/run/internal/fold":            "fs",
-	"triggers/calllog/internal/logstore":    "",
-	"triggers/run/host":                     "fs fs/acl fs/client triggers/script triggers/wake ./egress ./fold ./gate ./memfs ./rebase ./result ./wait ./workspace ./written",
-	"triggers/internal/memfs":               "fs fs/acl triggers/wake ./result",
-	"triggers/internal/workspace":           "triggers/wake ./memfs",
-	"triggers/internal/result":              "fs fs/acl triggers/wake",
-	"triggers/run/internal/rebase":          "fs fs/acl",
-	"triggers/dispatch/internal/sched":      "fs ./feedindex ./gate ./wait chunks/conscience",
-	"triggers/dispatch/internal/feedindex":  "fs",
-	"triggers/run/gate":                     "fs ./chain ./wait",
-	"fs/funcapi/wait":                       "",
-	"triggers/run/internal/written":         "",
-	"triggers/run/internal/tail":            "",
-	"triggers/run/egress":                   "fs triggers/script triggers/wake",
-	"triggers/command":                      "fs/sysmem triggers/script triggers/command/terminal triggers/wake triggers/internal/confine triggers/command/internal/sandboxinit ./image ./overlay",
-	"triggers/command/overlay":              "triggers/script triggers/command/terminal triggers/wake",
-	"triggers/command/internal/sandboxinit": "triggers/command/terminal triggers/internal/confine",
-	"triggers/internal/confine":             "",
-	"triggers/command/image":                "",
-	"triggers/run/imagekeeper":              "fs fs/client triggers/script triggers/wake triggers/worker ./host ./image ./registry ./run",
-	"fs/funcapi/chain":                      "fs",
-	"triggers/build/buildfile":              "triggers/script triggers/worker",
-	"triggers/build/buildstore":             "fs fs/client triggers/script ./buildfile",
-	"triggers/build":                        "triggers triggers/build/buildfile ./script",
-	"triggers/install":                      "fs fs/acl fs/client triggers triggers/run/host triggers/command/overlay ./layout ./script ./wake",
-	"triggers/wake":                         "triggers/wake triggers/wake/internal/... triggers/internal/filenames",
-	"triggers/wake/internal":                "",
-	"triggers/wake/wakemail":                "triggers/wake",
-	"triggers/wake/wakerclone":              "triggers/wake triggers/internal/filenames",
-	"triggers/internal/filenames":           "",
-	"triggers/internal/optimization":        "",
-	"triggers/wake/wakenet":                 "triggers/wake",
-	"triggers/wake/waketest":                "triggers/internal/memfs triggers/wake",
-	"triggers/examples":                     "triggers/wake triggers/wake/wakemail triggers/wake/wakerclone",
-	"triggers/examples/internal":            "triggers/wake",
-	"triggers/command/terminal":             "",
-	"triggers/layout":                       "triggers/script",
-	"triggers/script":                       "fs/glob triggers/wake triggers/script/... triggers/internal/filenames triggers/internal/optimization",
-	"triggers/script/internal":              "triggers/script/...",
-	"triggers/worker": `triggers/wake triggers/wake/wakemail triggers/wake/wakerclone
-		triggers/script triggers/script/object triggers/script/calc
-		triggers/command triggers/internal/confine triggers/command/image triggers/internal/workspace triggers/worker/... fs/sysmem`,
-	"triggers/worker/start":    "triggers/wake triggers/worker/internal/...",
-	"triggers/worker/internal": "triggers/wake/... triggers/script/... triggers/worker/...",
+	"cmd/wakefs/internal/node": `
+		chunks fs fs/accept fs/client fs/disk fs/funcapi fs/glob fs/lifecycle fs/node/admin fs/nodefile fs/stall
+		fs/sysmem fs/trust fs/wire meta mount mount/account mount/frontend mount/httpd mount/s3
+		mount/s3/accesskey triggers/calllog triggers/deploy triggers/deploy/registry triggers/dispatch
+		triggers/examples triggers/run triggers/run/imagekeeper triggers/run/usage triggers/script triggers/wake
+		triggers/worker ./console cmd/wakefs/internal/node/...`,
+	"cmd/wakefs/internal/node/internal/activity": "fs fs/funcapi fs/glob fs/node/admin",
+	"cmd/wakefs/internal/node/internal/api": `
+		chunks/conscience chunks/protection fs fs/acl fs/client fs/disk fs/funcapi fs/funcapi/wait fs/node/admin
+		fs/stall fs/trust fs/wire meta mount/account mount/s3 mount/s3/accesskey triggers/calllog
+		triggers/deploy triggers/deploy/registry triggers/dispatch triggers/dispatch/passes triggers/install
+		triggers/run triggers/script triggers/wake triggers/watch ./activity ./datadir ./diagnosis ./disks
+		./functions ./grants ./health ./metarouter ./offsite ./peers ./scrub`,
+	"cmd/wakefs/internal/node/internal/backup": `
+		chunks/segment fs fs/disk fs/nodefile fs/trust meta ./datadir ./disks ./fencing`,
+	"cmd/wakefs/internal/node/internal/datadir": "chunks/segment fs fs/disk fs/glob fs/nodefile mount",
+	"cmd/wakefs/internal/node/internal/diagnosis": `
+		chunks/protection fs fs/funcapi fs/funcapi/wait fs/node/admin fs/stall`,
+	"cmd/wakefs/internal/node/internal/disks": `
+		chunks chunks/protection chunks/segment fs fs/client fs/disk fs/glob fs/lifecycle fs/wire triggers/run
+		./datadir`,
+	"cmd/wakefs/internal/node/internal/fencing": `
+		fs fs/disk fs/node/admin fs/nodefile fs/trust fs/wire meta ./datadir ./peers`,
+	"cmd/wakefs/internal/node/internal/functions": `
+		chunks/ec fs fs/client fs/disk fs/lifecycle fs/trust fs/wire triggers/calllog triggers/deploy
+		triggers/deploy/registry triggers/dispatch triggers/run triggers/run/usage triggers/wake triggers/watch
+		./metarouter ./peers`,
+	"cmd/wakefs/internal/node/internal/grants": `
+		fs fs/disk fs/node/admin triggers/install triggers/script triggers/worker`,
+	"cmd/wakefs/internal/node/internal/health":     "fs fs/node/admin",
+	"cmd/wakefs/internal/node/internal/metarouter": "fs fs/client fs/lifecycle fs/wire meta ./peers",
+	"cmd/wakefs/internal/node/internal/metrics":    "fs/node/admin ./health",
+	"cmd/wakefs/internal/node/internal/offsite": `
+		chunks/protection cmd/wakefs/internal/node/internal/offsite/repo fs fs/client fs/disk fs/node/admin
+		fs/nodefile fs/trust meta mount/s3/bucket ./datadir`,
+	"cmd/wakefs/internal/node/internal/offsite/repo": "fs mount/s3/bucket",
+	"cmd/wakefs/internal/node/internal/peers":        "fs fs/node/admin fs/trust fs/wire meta",
+	"cmd/wakefs/internal/node/internal/scrub":        "fs fs/node/admin fs/wire meta ./disks ./peers",
 
-	"cmd/wakefs/dist/internal":       "",
-	"cmd/wakefs":                     "cmd/wakefs/internal/cli",
-	"cmd/wakefs/internal/cli":        "fs/... mount mount/keeper mount/s3/accesskey mount/account triggers/... ./holder ./manpage ./mountpoint ./source ./wrap",
-	"cmd/wakefs/internal/wrap":       "cmd/wakefs/internal/mountpoint fs/acl triggers triggers/layout triggers/script triggers/command/terminal triggers/wake",
-	"cmd/wakefs/internal/source":     "triggers/examples triggers/install triggers/layout triggers/script",
-	"cmd/wakefs/internal/holder":     "",
-	"cmd/wakefs/internal/manpage":    "",
-	"cmd/wakefs/internal/mountpoint": "mount",
-	"cmd/wakefs/e2e/internal":        "",
-	"cmd/wakefs/e2e/internal/model":  "fs/node/admin fs/testkit fs/wire mount/s3/s3test",
-
+	"cmd/wakefs/internal/source":   "fs/funcapi triggers/examples triggers/install triggers/layout triggers/script",
+	"cmd/wakefs/internal/transfer": "fs fs/acl fs/client",
+	"cmd/wakefs/internal/trial": `
+		chunks fs fs/client fs/funcapi fs/node/admin meta triggers/build triggers/command/image triggers/deploy
+		triggers/deploy/registry triggers/layout triggers/run triggers/script triggers/wake triggers/worker`,
+	"cmd/wakefs/internal/wrap": `
+		fs/acl triggers/command/image triggers/command/terminal triggers/layout triggers/script triggers/wake
+		./mountpoint`,
 	"cmd/wakefs-csi":                 "cmd/wakefs-csi/internal/driver",
 	"cmd/wakefs-csi/internal/driver": "fs fs/trust fs/wire",
 
@@ -226,7 +299,11 @@ type pkg struct {
 
 func packages(t *testing.T) []pkg {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-json=ImportPath,Name,Dir,Doc,Imports,GoFiles", module+"/...").Output()
+	args := []string{"list", "-json=ImportPath,Name,Dir,Doc,Imports,GoFiles"}
+	for part := range parts { // a user's own function in the checkout is not a package of ours
+		args = append(args, module+"/"+part+"/...")
+	}
+	out, err := exec.Command("go", args...).Output()
 	if err != nil {
 		var ee *exec.ExitError
 		if errors.As(err, &ee) {
@@ -287,6 +364,39 @@ func TestImportDirections(t *testing.T) {
 			if strings.HasPrefix(imp, "github.com/traefik/yaegi") && !strings.HasPrefix(name, "triggers/worker") {
 				t.Errorf("%s imports %s: only triggers/worker may", name, imp)
 			}
+		}
+	}
+}
+
+func TestPartsImportDownwards(t *testing.T) {
+	for _, p := range packages(t) {
+		name := strings.TrimPrefix(p.ImportPath, module+"/")
+		part, _, _ := strings.Cut(name, "/")
+		rule := []string{part + "/..."}
+		for _, below := range strings.Fields(parts[part]) {
+			rule = append(rule, below+"/...")
+		}
+		for dir := name; dir != "."; dir = path.Dir(dir) {
+			rule = append(rule, strings.Fields(exceptions[dir])...)
+		}
+
+		for _, imp := range p.Imports {
+			if ours, isOurs := strings.CutPrefix(imp, module+"/"); isOurs && !permits(rule, ours) {
+				t.Errorf("%s imports %s, against the direction of the parts", name, ours)
+			}
+		}
+	}
+}
+
+// TestClientsLinkNoNode checks what users' programs get with the packages that the manual shows.
+func TestClientsLinkNoNode(t *testing.T) {
+	out, err := exec.Command("go", "list", "-deps", module+"/fs/node/...").CombinedOutput()
+	if err != nil {
+		t.Fatalf("go list: %v: %s", err, out)
+	}
+	for _, heavy := range []string{"traefik/yaegi", "cockroachdb/pebble", module + "/triggers", module + "/meta"} {
+		if strings.Contains(string(out), heavy) {
+			t.Errorf("Attach or package admin links %s", heavy)
 		}
 	}
 }

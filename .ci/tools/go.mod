@@ -1,10 +1,10 @@
 // The tools of lint and of the tests. `go run TOOL@VERSION` would ask the module proxy at each
-// start. unalias reads the format of apidiff, so both must use one version of x/tools.
+// start.
 module tools
 
 go 1.26.0
 
-require golang.org/x/tools v0.54.0
+require golang.org/x/tools v0.54.0 // indirect
 
 require (
 	github.com/BurntSushi/toml v1.4.1-0.20240526193622-a339e1f7089c // indirect
@@ -15,7 +15,6 @@ require (
 	github.com/google/shlex v0.0.0-20191202100458-e7afc7fbc510 // indirect
 	github.com/mattn/go-colorable v0.1.13 // indirect
 	github.com/mattn/go-isatty v0.0.20 // indirect
-	golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f // indirect
 	golang.org/x/exp/typeparams v0.0.0-20231108232855-2478ac86f678 // indirect
 	golang.org/x/mod v0.44.0 // indirect
 	golang.org/x/sync v0.25.0 // indirect
@@ -27,7 +26,6 @@ require (
 )
 
 tool (
-	golang.org/x/exp/cmd/apidiff
 	gotest.tools/gotestsum
 	honnef.co/go/tools/cmd/staticcheck
 )

@@ -18,8 +18,9 @@ var testName = regexp.MustCompile(`^(Test|Fuzz)([^a-z]|$)`)
 
 // declaredTests returns the tests in the source of some packages, with those of the simulation.
 // Tests with any other build tag belong to lint or to a long target.
-func declaredTests(packages string) ([]testID, error) {
-	list := exec.Command("go", "list", "-tags=sim", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles", packages)
+func declaredTests(packages ...string) ([]testID, error) {
+	list := exec.Command("go", "list", "-tags=sim", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles")
+	list.Args = append(list.Args, packages...)
 	list.Stderr = os.Stderr
 	out, err := list.Output()
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 const module = "github.com/wakefs/wakefs/"
 
 func main() {
-	complete := flag.Bool("complete", false, "the files are those of all passes, so every test must have run")
+	complete := flag.String("complete", "", "patterns of the packages whose tests must all have run in these passes")
 	skips := flag.Bool("skips", false, "only print a line for each reason for which tests were skipped")
 	flag.Parse()
 
@@ -24,7 +24,7 @@ func main() {
 	if err == nil && *skips {
 		fmt.Print(all.summarizeSkips())
 	} else if err == nil {
-		err = report(all, *complete)
+		err = report(all, strings.Fields(*complete))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -48,7 +48,7 @@ func read(files []string) (results, error) {
 	return all, nil
 }
 
-func report(all results, complete bool) error {
+func report(all results, packages []string) error {
 	fmt.Println("\nThe slowest tests, each timed while others ran:")
 	for _, r := range all.slowest(30) {
 		fmt.Printf("%6.1f s  %-10s  %s\n", r.seconds, r.pass, r.test)
@@ -59,10 +59,10 @@ func report(all results, complete bool) error {
 		return err
 	}
 	skips := all.checkSkips(string(expected))
-	if !complete {
+	if len(packages) == 0 {
 		return skips
 	}
 
-	declared, err := declaredTests(module + "...")
+	declared, err := declaredTests(packages...)
 	return errors.Join(skips, err, all.checkComplete(declared))
 }
