@@ -2,6 +2,7 @@ package trust
 
 import (
 	"bufio"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/wire"
 )
 
@@ -119,6 +121,26 @@ func (p *peer) Role() wire.Role {
 		p.cert.Store(cert)
 	}
 	return p.a.role(cert.Subject.CommonName, generationOf(cert))
+}
+
+// NodeAddr implements wire.Peer.
+func (p *peer) NodeAddr() string {
+	cert := p.cert.Load()
+	if cert == nil {
+		return ""
+	}
+	listed := func() fs.Member { return (*p.a.list.byID.Load())[cert.Subject.CommonName] }
+	if m := listed(); m.Role != fs.NodeMember || m.Addr != "" {
+		return m.Addr
+	}
+
+	// The node is joining, and may just have recorded its address.
+	ctx, cancel := context.WithTimeout(context.Background(), refreshTimeout)
+	defer cancel()
+	if err := p.a.list.refresh(ctx); err != nil {
+		return "" // as far as this node knows
+	}
+	return listed().Addr
 }
 
 // Name names the peer for the log, as `wakefs token list` and `wakefs node list` do.

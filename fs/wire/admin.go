@@ -99,15 +99,20 @@ func NewAdmin(o ClientOptions, addr string) *Admin {
 // Call invokes a handler that the server registered with Handle. It never retries: after
 // KindUnavailable the handler may or may not have run. The caller owns the response.
 func (a *Admin) Call(ctx context.Context, name string, req []byte) ([]byte, error) {
-	cl := newCall(name, mAdminCall)
+	cl := newAdminCall(name, req)
 	defer cl.free()
-	cl.req, cl.bulk = fs.AppendBytes(cl.req, name), req
 	if err := a.client.do(ctx, cl, false); err != nil {
 		return nil, err
 	}
 	b := cl.resp
 	cl.keep()
 	return b, nil
+}
+
+func newAdminCall(name string, req []byte) *call {
+	cl := newCall(name, mAdminCall)
+	cl.req, cl.bulk = fs.AppendBytes(cl.req, name), req
+	return cl
 }
 
 // Stream invokes a handler that the server registered with HandleStream, and passes its output to
@@ -120,15 +125,12 @@ func (a *Admin) Stream(ctx context.Context, name string, req []byte, each func(p
 	}
 	dialCtx, cancel := context.WithTimeout(ctx, a.client.opts.DialTimeout)
 	defer cancel()
-	nc, err := a.client.opts.Dial(dialCtx, a.addr)
+	nc, err := dialClass(dialCtx, a.client.opts.Dial, a.addr, Administration)
 	if err != nil {
 		return unavailable(name, a.addr, err)
 	}
 	defer nc.Close()
 	cc := newClientConn(nc, a.client.opts, a.addr)
-	if err := cc.handshake(dialCtx, Administration); err != nil {
-		return unavailable(name, a.addr, err)
-	}
 	// interrupts the read below and cancels the handler
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
 	defer stop()

@@ -250,16 +250,12 @@ func (s *slot) close() {
 }
 
 func (c *client) connect(ctx context.Context, addr string) (*clientConn, error) {
-	nc, err := c.opts.Dial(ctx, addr)
+	nc, err := dialClass(ctx, c.opts.Dial, addr, c.class)
 	if err != nil {
 		return nil, unavailable("connect", addr, err)
 	}
 	cc := newClientConn(nc, c.opts, addr)
 	cc.client = c
-	if err := cc.handshake(ctx, c.class); err != nil {
-		_ = nc.Close() // err is the more useful error
-		return nil, unavailable("connect", addr, err)
-	}
 	go cc.readLoop()
 	if c.onConnect != nil {
 		if err := c.onConnect(ctx, cc); err != nil {

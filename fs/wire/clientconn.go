@@ -109,10 +109,6 @@ func newClientConn(nc net.Conn, o ClientOptions, addr string) *clientConn {
 	}
 }
 
-func (c *clientConn) handshake(ctx context.Context, class Class) error {
-	return sendPreamble(ctx, c.nc, c.rd, class)
-}
-
 // do makes the call and waits for its reply or for ctx to end.
 func (c *clientConn) do(ctx context.Context, cl *call) error {
 	if err := c.start(ctx, cl); err != nil {

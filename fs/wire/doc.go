@@ -12,10 +12,12 @@
 // # Protocol
 //
 // All fixed-size integers are little-endian. A connection starts with an 8-byte preamble: "wake",
-// the protocol version, the service class and two zero bytes. The classes (metadata, bulk,
-// administration and raft) never share a connection. The server responds in the same form, with a
-// status in the seventh byte. After that, a raft connection carries raft's own protocol (see
-// RaftLayer). All others carry frames in both directions:
+// the protocol version, the service class, a zero byte and the sender's Release. The classes
+// (metadata, bulk, administration and raft) never share a connection. The server responds in the
+// same form, with a status in the seventh byte. Both ends refuse a peer that is more than one
+// release away (ReleaseError); silent.go is about peers that state none. After that, a raft
+// connection carries raft's own protocol (see RaftLayer). All others carry frames in both
+// directions:
 //
 //	0  u32 message length, in bytes
 //	4  u32 bulk length, in bytes; message and bulk together are at most MaxFrame

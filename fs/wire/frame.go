@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -52,8 +53,8 @@ const preambleLen = 8
 type status uint8
 
 const (
-	statusOK status = iota
-	statusVersion
+	statusOK      status = iota
+	statusVersion        // of the protocol, or the release
 	statusClass
 	statusFull
 	statusRole
@@ -63,12 +64,14 @@ type preamble struct {
 	version uint8
 	class   Class
 	status  status
+	release Release // of the sender
 }
 
 func (p preamble) bytes() [preambleLen]byte {
 	var b [preambleLen]byte
 	copy(b[:], Magic)
 	b[4], b[5], b[6] = p.version, uint8(p.class), uint8(p.status)
+	b[7] = uint8(p.release)
 	return b
 }
 
@@ -76,11 +79,15 @@ func parsePreamble(b [preambleLen]byte) (preamble, error) {
 	if string(b[:len(Magic)]) != Magic {
 		return preamble{}, errors.New("the peer does not speak the wakefs protocol")
 	}
-	return preamble{version: b[4], class: Class(b[5]), status: status(b[6])}, nil
+	release := cmp.Or(Release(b[7]), silentRelease)
+	return preamble{version: b[4], class: Class(b[5]), status: status(b[6]), release: release}, nil
 }
 
-// refusal returns the reason why the server refused the connection, or nil.
+// refusal returns the reason why a server's response ends the connection, or nil.
 func (p preamble) refusal() error {
+	if err := checkReleases(p.release, ThisRelease()); err != nil {
+		return err
+	}
 	switch p.status {
 	case statusOK:
 		return nil

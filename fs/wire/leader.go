@@ -152,15 +152,12 @@ func (e *leaderClient) probeOthers(old *clientConn) {
 // probe succeeds if the node at addr is the leader. If there is no session to check with, it
 // succeeds for any reachable node.
 func (e *leaderClient) probe(ctx context.Context, addr string) (struct{}, error) {
-	nc, err := e.opts.Dial(ctx, addr)
+	nc, err := dialClass(ctx, e.opts.Dial, addr, Metadata)
 	if err != nil {
 		return struct{}{}, err
 	}
 	cc := newClientConn(nc, e.opts, addr)
 	defer cc.fail(errReconnect)
-	if err := cc.handshake(ctx, Metadata); err != nil {
-		return struct{}{}, err
-	}
 	go cc.readLoop()
 	return struct{}{}, e.c.checkLeader(ctx, cc)
 }

@@ -3,7 +3,6 @@ package wire
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -69,12 +68,8 @@ func (l *RaftLayer) Close() error {
 
 // Dial connects to another member.
 func (l *RaftLayer) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	nc, err := l.dial(ctx, addr)
+	nc, err := dialClass(ctx, l.dial, addr, Raft)
 	if err != nil {
-		return nil, err
-	}
-	if err := sendPreamble(ctx, nc, nc, Raft); err != nil {
-		_ = nc.Close() // err is the more useful error
 		return nil, err
 	}
 	return &raftConn{Conn: nc, dialed: true, timeout: raftTimeout}, nil
@@ -176,30 +171,4 @@ func (c *raftConn) Close() error {
 		c.once.Do(func() { close(c.ended) })
 	}
 	return err
-}
-
-// sendPreamble sends the preamble on a new connection and reads the response from rd.
-func sendPreamble(ctx context.Context, nc net.Conn, rd io.Reader, class Class) error {
-	if t, ok := ctx.Deadline(); ok {
-		if err := nc.SetDeadline(t); err != nil {
-			return err
-		}
-	}
-	stop := context.AfterFunc(ctx, func() { _ = nc.Close() }) // interrupts the read below
-	defer stop()
-	b := preamble{version: version, class: class}.bytes()
-	if _, err := nc.Write(b[:]); err != nil {
-		return err
-	}
-	if _, err := io.ReadFull(rd, b[:]); err != nil {
-		return err
-	}
-	p, err := parsePreamble(b)
-	if err != nil {
-		return err
-	}
-	if err := p.refusal(); err != nil {
-		return err
-	}
-	return nc.SetDeadline(time.Time{})
 }

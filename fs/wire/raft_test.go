@@ -19,7 +19,8 @@ type rolePeer struct {
 	role func() Role
 }
 
-func (p rolePeer) Role() Role { return p.role() }
+func (p rolePeer) Role() Role     { return p.role() }
+func (rolePeer) NodeAddr() string { return "" }
 
 type roleListener struct {
 	net.Listener

@@ -14,7 +14,8 @@ type connWithRole struct {
 	role Role
 }
 
-func (c connWithRole) Role() Role { return c.role }
+func (c connWithRole) Role() Role     { return c.role }
+func (connWithRole) NodeAddr() string { return "" }
 
 // onlyReserve is a disk that is full except for its reserve.
 type onlyReserve struct{ fs.ShardStore }

@@ -33,9 +33,15 @@ func (role Role) admitted() bool {
 
 func (role Role) confined() bool { return role == FolderMount || role == ReadOnlyFolderMount }
 
-// Peer is an optional interface of a connection that reports its peer's role. The role may change,
-// so the server checks it for every call. The peer of any other connection is an Owner.
-type Peer interface{ Role() Role }
+// Peer is an optional interface of a connection that knows its peer. The peer of any other
+// connection is an Owner.
+type Peer interface {
+	// Role may change, so the server checks it for every call.
+	Role() Role
+	// NodeAddr returns the address that is listed for the peer, or "" if it is not a node, or has
+	// none yet. Role has been called before.
+	NodeAddr() string
+}
 
 // Admission is the name of the administration call that admits a new machine.
 const Admission = "admit"

@@ -20,6 +20,8 @@ type lateKnown struct {
 	known atomic.Bool
 }
 
+func (*lateKnown) NodeAddr() string { return "" }
+
 func (c *lateKnown) Role() Role {
 	if c.known.Load() {
 		return Mount

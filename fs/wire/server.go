@@ -40,6 +40,8 @@ type ServerOptions struct {
 	Log *slog.Logger
 	// Foreground, if set, learns of the requests of users.
 	Foreground Foreground
+	// Dial, if set, connects to other nodes, to refuse those of 0.9.0 or earlier. See silent.go.
+	Dial Dialer
 }
 
 func (o ServerOptions) withDefaults() ServerOptions {

@@ -19,10 +19,11 @@ type serverConn struct {
 	server   *Server
 	number   uint64 // a later connection has a higher one
 	class    Class
-	peer     Peer        // nil means Owner
-	cred     *unix.Ucred // the peer's process, on a Unix socket
-	losses   uint64      // the service's loss count when the connection was opened; see checkLoss
-	loopFunc func()      // loopInBackground, bound once so that starting it does not allocate
+	peer     Peer          // nil means Owner
+	silent   *silentCaller // nil unless the peer is silent, and may be a node
+	cred     *unix.Ucred   // the peer's process, on a Unix socket
+	losses   uint64        // the service's loss count when the connection was opened; see checkLoss
+	loopFunc func()        // loopInBackground, bound once so that starting it does not allocate
 
 	mu       sync.Mutex
 	running  map[uint32]*request // by stream
@@ -110,13 +111,14 @@ func (c *serverConn) handshake() error {
 	if err != nil {
 		return err
 	}
-	resp := preamble{version: version, class: p.class}
+	resp := preamble{version: version, class: p.class, release: ThisRelease()}
 	s := c.server
 	s.mu.Lock()
 	full := len(s.conns) >= s.opts.MaxConns
 	s.mu.Unlock()
+	refusal := c.checkRelease(p)
 	switch {
-	case p.version != version:
+	case refusal != nil || p.version != version:
 		resp.status = statusVersion
 	case p.class >= classEnd || !s.classes[p.class]:
 		resp.status = statusClass
@@ -128,6 +130,9 @@ func (c *serverConn) handshake() error {
 	b = resp.bytes()
 	if _, err := c.nc.Write(b[:]); err != nil {
 		return err
+	}
+	if refusal != nil {
+		return refusal
 	}
 	if resp.status != statusOK {
 		return fmt.Errorf("refused a client with protocol version %d for %v: status %d", p.version, p.class, resp.status)
@@ -279,19 +284,8 @@ func (c *serverConn) readRequest(h header) (*request, error) {
 // serve runs the request's handler and sends the reply.
 func (c *serverConn) serve(r *request) {
 	hd := &c.server.handlers[r.head.method]
-	var err error
 	began := time.Now()
-	switch {
-	case hd.serve == nil || hd.class != c.class:
-		err = fs.Errorf("call", fs.KindUnsupported, "", "this node does not serve method %d", r.head.method)
-	default:
-		if role := c.role(); role.may(r) {
-			c.server.noteDataRequest(role, r.head.method)
-			err = hd.serve(r.ctx, r)
-		} else {
-			err = role.refuse("call")
-		}
-	}
+	err := c.handle(hd, r)
 	took := time.Since(began)
 	c.mu.Lock()
 	c.inline.served(r.replyLen(), took)
@@ -318,6 +312,22 @@ func (c *serverConn) serve(r *request) {
 		c.fail(err)
 	}
 	r.free(hd.retains)
+}
+
+// handle runs a request's handler, unless the peer may not make the request.
+func (c *serverConn) handle(hd *handler, r *request) error {
+	if hd.serve == nil || hd.class != c.class {
+		return fs.Errorf("call", fs.KindUnsupported, "", "this node does not serve method %d", r.head.method)
+	}
+	role := c.role()
+	if !role.may(r) {
+		return role.refuse("call")
+	}
+	if err := c.refuseEarlierNode(r.head.method); err != nil {
+		return err
+	}
+	c.server.noteDataRequest(role, r.head.method)
+	return hd.serve(r.ctx, r)
 }
 
 func (r *request) replyLen() int {
