@@ -69,14 +69,12 @@ type Attr struct {
 	// they have changed or it has moved. It is the inode's number outside the past, and a caller
 	// must ask with AccessXattr.
 	Now Ino
-	// Digest describes a file's content, as given by Publish. Any change of the content clears it,
-	// and so does any change by a leader of release 0.2.0, which drops the fields that it lacks.
+	// Digest describes a file's content, as given by Publish. Any change of the content clears it.
 	Digest string
 	// Implied marks a directory that exists only for the sake of what is in it; see Prune. Moving
 	// it, or setting its mode, owner, flags or extended attributes, clears the mark.
 	Implied bool
-	// Appended marks a file whose last write was made with O_APPEND, as that of a log is. Any change
-	// by a leader of release 0.4.0 or earlier clears it.
+	// Appended marks a file whose last write was made with O_APPEND, as that of a log is.
 	Appended bool
 	// Writing says that a mount has recorded UseWrite for the file. It is not stored, and only a
 	// Speculation's GetAttr sets it.

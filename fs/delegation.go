@@ -9,8 +9,7 @@ import (
 // the same owners again without a request. That right, for one file, is a delegation. The leader
 // holds kept locks like any others, and recalls the delegation when a request conflicts with one.
 //
-// The methods may be called concurrently, and have the errors of Meta. With a leader of release
-// 0.4.0 or earlier, no delegation exists.
+// The methods may be called concurrently, and have the errors of Meta.
 type Delegator interface {
 	// LockAndKeep is like Meta.Lock, and also asks for a delegation. It returns 0 if the lock comes
 	// without one. No ID is returned twice.

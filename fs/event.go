@@ -26,7 +26,7 @@ const (
 	// the same result as before.
 	EventRestricted
 	// EventReady is only for a Match with EventArrive: the rule wants only whole files. The leader
-	// checks that before each call. Release 0.6.0 stores the bit, and ignores it.
+	// checks that before each call.
 	EventReady
 	// EventForeign is only for a Match: the trigger's own changes are not queued, so they cannot
 	// replace an event that settles.
@@ -86,16 +86,14 @@ type Event struct {
 
 	// For EventFolder, if Txs are numbered. Until is the Tx that moved or opened the folder; names
 	// from then on have events of their own. Files that are unchanged since before Since have
-	// arrived already. Release 0.4.0 drops both, which can only repeat events.
+	// arrived already.
 	Since, Until TxNum `json:"-"`
 
 	// Pass is the ID of the pass over files that has queued the event, or 0. That is the time at
 	// which it was due, or PassOfOne. Step counts the calls that have committed and asked to be called
-	// again. Release 0.7.0 drops both.
+	// again.
 	Pass uint64 `json:",omitempty"`
 	Step uint64 `json:",omitempty"`
-
-	// Release 0.8.0 drops the next three.
 
 	// Selector says what has selected the file of a pass.
 	Selector Selector `json:"-"`
@@ -169,8 +167,8 @@ type Match struct {
 	Globs  []string
 	Not    []string
 
-	// Release 0.7.0 drops the rest, which the deployer then restores. With EventReady, a glob that
-	// ends in a slash selects folders, which arrive when their files change.
+	// Release 0.7.0 did not store the rest, which the deployer restores. With EventReady, a glob
+	// that ends in a slash selects folders, which arrive when their files change.
 
 	// Temporary is the place in Not, from 1, of the glob for temporary names, or 0.
 	Temporary int `json:",omitempty"`
@@ -223,7 +221,7 @@ type Trigger struct {
 	Limits    []Limit // rate limits across all its calls
 
 	// EverySince is when an earlier version began to count the same interval, in ns, or 0. The
-	// metadata sets it, except for a new name. Release 0.8.0 drops it.
+	// metadata sets it, except for a new name.
 	EverySince int64 `json:"-"`
 }
 
@@ -274,13 +272,11 @@ type TriggerStats struct {
 	Backlog uint64 // waiting now
 	Due     int64  // the latest scheduled time that was queued, in ns
 
-	// A leader of release 0.8.0 resets the rest.
-
 	Rejected       uint64 // of Done
 	RejectedInARow uint64 // files, since the last success or SetTrigger.Dismiss
 
 	// Lost counts the files that other functions have deleted before a call had handled them, since
-	// SetTrigger.Dismiss. A leader of release 0.9.0 resets it.
+	// SetTrigger.Dismiss.
 	Lost uint64 `json:",omitempty"`
 }
 
@@ -312,5 +308,5 @@ type Report struct {
 	Written int64  // bytes
 	Ops     int64
 
-	Stage Stage // of a Fail. Release 0.9.0 drops it
+	Stage Stage // of a Fail
 }

@@ -2,7 +2,7 @@ package fs
 
 // The ID of a version depends on the names of its files, and so on that of its function. A renamed
 // function has a note that leads from its former IDs, which its calls are recorded with, to the
-// present ones. Earlier releases store the note without knowing it.
+// present ones.
 
 // FormerNote names the note with a trigger's FormerVersions. With an empty name, it is the prefix
 // of all such notes.

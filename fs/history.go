@@ -35,8 +35,7 @@ func (i Ino) IsPast() bool { return i.Partition() >= 0x4000 }
 const accessPrefix = "wakefs.access\x00"
 
 // AccessXattr returns a name for Namespace.GetXattr that asks whether cred may use an inode in the
-// past, with a mask as for access(2). The error is KindAccess if not, and KindNoAttr from a leader
-// of release 0.3.0.
+// past, with a mask as for access(2). The error is KindAccess if not.
 func AccessXattr(cred *Cred, mask uint32) string {
 	return string(cred.Append(AppendUint([]byte(accessPrefix), mask)))
 }
@@ -58,7 +57,7 @@ type HistoryMode uint8
 
 // The modes. There is no way back to HistoryNever.
 const (
-	HistoryNever  HistoryMode = iota // Txs are not numbered, and older releases can read the records
+	HistoryNever  HistoryMode = iota // Txs are not numbered
 	HistoryOff                       // named snapshots only
 	HistoryOn                        // also automatic snapshots and undo records
 	HistoryPaused                    // like HistoryOff, until the disks have space again
@@ -94,8 +93,8 @@ func (o *Origin) Decode(d *Decoder) {
 	d.join(&r)
 }
 
-// SetHistory sets the mode. The first one starts numbering Txs, after which releases up to 0.2.0
-// can no longer serve the file system. It must be the last operation of a Tx that changes no file.
+// SetHistory sets the mode. The first one starts numbering Txs. It must be the last operation of a
+// Tx that changes no file.
 type SetHistory struct {
 	Mode HistoryMode
 	// From, unless it is HistoryNever, is the mode that must be in effect, or the error is

@@ -34,10 +34,10 @@ type Invocation struct {
 	Dead    bool
 	Error   string // of the last failed attempt; only for people
 
-	// StoredStage is set together with Error. Release 0.9.0 drops it, so read it through Stage.
+	// StoredStage is set together with Error. Release 0.9.0 stored none, so read it through Stage.
 	StoredStage Stage `json:"stage,omitempty"`
 
-	// These two are for an arrival that a batch has postponed. Release 0.9.0 drops both.
+	// These two are for an arrival that a batch has postponed.
 
 	// Follows is the file whose deletion at Event.Path would set Deleted, or 0.
 	Follows Ino `json:"-"`

@@ -30,7 +30,7 @@ type Member struct {
 	Quotas   bool   // the machine may also set quotas
 	Token    string // the ID of the reusable token that admitted the machine, or empty
 
-	// Folder, if not 0, confines the machine; see Scope. Releases up to 0.5.0 do not know that.
+	// Folder, if not 0, confines the machine; see Scope.
 	Folder Ino
 	User   Cred
 }

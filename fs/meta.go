@@ -23,6 +23,7 @@ type MetaService interface {
 // The caller may retain what a read returns, but must not modify it: it may be shared with a cache.
 type Meta interface {
 	Namespace
+	ObjectReader
 	Invocations
 	Maintenance
 
@@ -272,11 +273,10 @@ const (
 	LockRead
 	LockWrite
 	// LockClosing changes no lock. It announces that the owner has closed a descriptor, and will
-	// release its locks in a moment if that was the last. A leader of release 0.2.0 or earlier
-	// returns KindInvalid.
+	// release its locks in a moment if that was the last.
 	LockClosing
 	// LockAcknowledge ends KindLockLost for a file: the session has dropped what its programs wrote
-	// under the lost locks. A leader of release 0.4.0 or earlier returns KindInvalid.
+	// under the lost locks.
 	LockAcknowledge
 )
 
@@ -317,13 +317,20 @@ type SpeculateOptions struct {
 // something that was read has changed, or with an operation's error if the operation no longer
 // applies.
 //
-// A Speculation is not safe for concurrent use. Locks, KeepAlive, Changes and Speculate return
-// KindUnsupported.
+// A Speculation is not safe for concurrent use. Locks, KeepAlive, Changes, Speculate and the reads of
+// an ObjectReader return KindUnsupported.
 type Speculation interface {
 	Meta
 	// Tx returns the preconditions and operations so far. The caller may append operations (an
 	// Ack).
 	Tx() *Tx
+	// TxErr returns why the last result of Tx cannot commit, or nil. KindWouldBlock means that
+	// other transactions have taken the memory. Starting over does not help after KindTooBig, nor
+	// after KindBudget, which takes its place if a call is too large for the leader itself.
+	TxErr() error
+	// Seal frees the private view, which the commit does not need. Only Tx, TxErr and Close may
+	// follow.
+	Seal(ctx context.Context) error
 }
 
 // RemoteSpeculation is an optional interface of a Speculation whose requests are round trips.
@@ -332,15 +339,4 @@ type RemoteSpeculation interface {
 	// their results, up to the first that fails or is no directory; missing says that the next name
 	// does not exist. It returns KindUnsupported if it would save nothing.
 	LookupPath(ctx context.Context, dir Ino, names []string) (found []Attr, missing bool, err error)
-}
-
-// BoundedSpeculation is an optional interface of a Speculation whose memory is limited.
-type BoundedSpeculation interface {
-	// TxErr returns why the last result of Tx cannot commit, or nil. KindWouldBlock means that
-	// other transactions have taken the memory. Starting over does not help after KindTooBig, nor
-	// after KindBudget, which takes its place if a call is too large for the leader itself.
-	TxErr() error
-	// Seal frees the private view, which the commit does not need. Only Tx, TxErr and Close may
-	// follow.
-	Seal(ctx context.Context) error
 }

@@ -11,8 +11,7 @@ import "context"
 //
 // A Move with Inline has no Ranges, is alone in its Tx, takes one step, and works in every format.
 // It points the records that still hold the copied data to To, and leaves the others alone. Extents
-// that follow each other in Inline, in their file and in To become one. A leader of 0.7.0 or
-// earlier moves none of them, and so deletes To.
+// that follow each other in Inline, in their file and in To become one.
 //
 // Errors: KindConflict (To has lost its last reference since the previous step), KindInvalid,
 // KindUnsupported (an earlier format).

@@ -2,8 +2,7 @@ package fs
 
 // MovedXattr is a name for Namespace.GetXattr that no inode stores and no program can name. For a
 // folder of the trash, its value is a MovedFolders that has the folder, if its directory has been
-// renamed or moved since. For TrashIno it has all such folders. The error is KindNoAttr from a
-// leader of release 0.5.0 or earlier.
+// renamed or moved since. For TrashIno it has all such folders.
 const MovedXattr = "wakefs.moved\x00"
 
 // MovedFolders is the value of MovedXattr.

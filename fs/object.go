@@ -3,7 +3,7 @@ package fs
 import "context"
 
 // This file has what the metadata offers for treating files as objects, which are addressed by
-// whole paths and written at once. A leader of release 0.2.0 or earlier refuses all of it.
+// whole paths and written at once.
 
 // UploadDir is the directory for the parts of unfinished uploads. Changes in it cause no events.
 const UploadDir = "/.wakefs-uploads"
@@ -37,9 +37,9 @@ type Imply struct {
 // it does nothing, and OpResult.Attr is zero. Errors: KindNotFound, KindNotDir. Event: remove.
 type Prune struct{ Dir Ino }
 
-// ObjectReader is an optional interface of a Meta. Its reads are atomic, and check permissions.
-// They leave out the digest of a file that may not be read, which would confirm a guess of its
-// content. They return KindUnsupported if the leader is of an earlier release.
+// ObjectReader is the part of a Meta that reads objects. Its reads are atomic, and check
+// permissions. They leave out the digest of a file that may not be read, which would confirm a
+// guess of its content.
 type ObjectReader interface {
 	// Walk follows a path from the root as far as it exists and may be searched. It follows no
 	// symbolic link.
@@ -49,14 +49,6 @@ type ObjectReader interface {
 	// directories are left out unless they are empty, and those that may not be read are not
 	// entered. Errors: KindNotFound, KindNotDir, KindAccess.
 	Keys(ctx context.Context, q *KeysRequest) (Keys, error)
-}
-
-// AsObjectReader returns m's ObjectReader, or KindUnsupported.
-func AsObjectReader(m Meta) (ObjectReader, error) {
-	if r, ok := m.(ObjectReader); ok {
-		return r, nil
-	}
-	return nil, E("read objects", KindUnsupported, "", nil)
 }
 
 // WalkRequest is the argument of ObjectReader.Walk.

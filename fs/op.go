@@ -432,7 +432,7 @@ type Ack struct {
 	// assumed.
 	Version string
 	NoUndo  bool // make no undo record for this Tx
-	// Sources may be nil, and counts only in the first Ack of a Tx. Release 0.7.0 ignores it.
+	// Sources may be nil, and counts only in the first Ack of a Tx.
 	Sources *Sources
 	// Step must be that of the invocation's event. With Again, the invocation stays in the queue,
 	// at its next step and with no failed attempt.

@@ -13,7 +13,7 @@ type StripeRelay interface {
 	// are more than K. Without data, it only checks that the node is a relay.
 	//
 	// After an error, any of the shards may be stored, or appear later, so the ID must not be used
-	// again. A node of release 0.4.0 or earlier returns KindUnsupported.
+	// again.
 	PutStripe(ctx context.Context, st Stripe, owner Owner, data []byte) (missing uint32, err error)
 }
 
@@ -21,6 +21,6 @@ type StripeRelay interface {
 // that the machine can check its copy without fetching the data.
 type StripeHasher interface {
 	// HashExtent returns the SHA-256 of a striped extent. It does not wait out an outage, and may be
-	// repeated. A node of release 0.5.0 or earlier returns an error.
+	// repeated.
 	HashExtent(ctx context.Context, e *Extent) ([sha256.Size]byte, error)
 }

@@ -17,7 +17,7 @@ const (
 func (k SessionKind) Caches() bool { return k == SessionMount }
 
 // mountTag encodes SessionMount. Kind and label are stored and sent as one string, the session's
-// name, because a leader of release 0.2.0 grants leases only to names that begin like this.
+// name.
 const mountTag = "mount "
 
 // Name encodes the kind and a label for people, such as HOST:DIR, for MetaService.OpenSession.

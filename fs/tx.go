@@ -17,11 +17,10 @@ type Tx struct {
 	// Chain is the causal chain: the triggers whose functions led to this Tx, oldest first. It is
 	// empty for a program's own changes.
 	Chain []string
-	// Use records how the session has the file of the last operation open from now on. A leader of
-	// release 0.4.0 or earlier ignores it.
+	// Use records how the session has the file of the last operation open from now on.
 	Use Use
 	// Locked names other files on which the Tx's process has write locks. The leader refuses the Tx
-	// if the session has lost one of those. A leader of release 0.4.0 or earlier ignores it.
+	// if the session has lost one of those.
 	Locked []Ino
 	// NoWait lets the leader fail the Tx with KindWouldBlock instead of holding it until the files
 	// of a moved folder have their events. It is not part of the encoding.

@@ -20,8 +20,7 @@ func MarkUnfinished(a *Attr, reason string) *SetXattr {
 }
 
 // BreakOff returns the operation that marks whatever content the file has when the operation is
-// applied. It causes no attrib event, but an arrival for the rules with EventReady. A leader of
-// release 0.6.0 or earlier stores a void mark.
+// applied. It causes no attrib event, but an arrival for the rules with EventReady.
 func BreakOff(ino Ino, reason string) *SetXattr { return MarkUnfinished(&Attr{Ino: ino}, reason) }
 
 // BreaksOff reports whether the operation is one from BreakOff, and returns its reason.

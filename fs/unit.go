@@ -1,7 +1,7 @@
 package fs
 
 // A unit is what one call handles: a file with its mates, or a folder. The metadata keeps two kinds
-// of notes about the units of a function. Earlier releases store them without knowing them.
+// of notes about the units of a function.
 
 // A StrayCause says why no call has handled a file. The values are stored, and appear in JSON.
 type StrayCause string
@@ -20,7 +20,7 @@ type Stray struct {
 	Cause StrayCause
 	Time  int64 // of its arrival, in ns
 
-	Dismissed bool // by a person. Release 0.9.0 ignores that
+	Dismissed bool // by a person
 }
 
 // StrayNote names the note of a Stray. path is that of the file, or of the folder that it has come

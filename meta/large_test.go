@@ -139,7 +139,7 @@ func TestSpeculationsShareMemory(t *testing.T) {
 			// A careless function ignores errors too.
 			_, _ = s.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{op}}, fs.Accepted)
 		}
-		if err := s.(fs.BoundedSpeculation).TxErr(); fs.KindOf(err) != want {
+		if err := s.TxErr(); fs.KindOf(err) != want {
 			t.Fatalf("call %d with %d copies: %v; want %v", calls, count, err, want)
 		}
 		if want == fs.KindLast {

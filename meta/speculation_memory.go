@@ -53,7 +53,7 @@ func (s *speculation) abort(cause error) {
 	}()
 }
 
-// TxErr implements fs.BoundedSpeculation.
+// TxErr implements fs.Speculation.
 func (s *speculation) TxErr() error {
 	s.lock()
 	defer s.unlock()
@@ -62,7 +62,7 @@ func (s *speculation) TxErr() error {
 
 var errSealed = fs.Errorf("speculate", fs.KindInvalid, "", "the transaction has ended")
 
-// Seal implements fs.BoundedSpeculation.
+// Seal implements fs.Speculation.
 func (s *speculation) Seal(context.Context) error {
 	s.lock()
 	defer s.unlock()

@@ -62,6 +62,16 @@ func (s *speculation) Changes(context.Context, uint64) ([]fs.Change, uint64, err
 	return nil, 0, unsupported("changes")
 }
 
+// Walk is not supported in a speculation.
+func (s *speculation) Walk(context.Context, *fs.WalkRequest) (fs.Walk, error) {
+	return fs.Walk{}, unsupported("walk")
+}
+
+// Keys is not supported in a speculation.
+func (s *speculation) Keys(context.Context, *fs.KeysRequest) (fs.Keys, error) {
+	return fs.Keys{}, unsupported("keys")
+}
+
 // Speculate returns nil, because speculations do not nest.
 func (s *speculation) Speculate(fs.SpeculateOptions) fs.Speculation { return nil }
 

@@ -54,7 +54,7 @@ func (b Barrier) attr() *fs.Attr { return &fs.Attr{UID: b.UID, GID: b.GID, Mode:
 
 // BarriersXattr is a name for fs.Namespace.GetXattr that no inode stores and no program can name.
 // For an inode in the past, its value is the barriers that have come to count since, beginning with
-// its own last one. The error is KindNoAttr from a leader of release 0.5.0 or earlier.
+// its own last one.
 const BarriersXattr = "wakefs.barriers\x00"
 
 // AppendBarriers encodes barriers.

@@ -27,7 +27,7 @@ func (h *Handle) secure(ctx context.Context) (*Handle, error) {
 	}
 
 	err := c.finish(ctx, func(ctx context.Context) error { return f.recordUseNow(ctx, nil, fs.Queued) })
-	// A leader of release 0.6.0 refuses some readers. The file is then usable while it is inside.
+	// If the leader cannot take the record, the file is usable while it is inside.
 	kind := fs.KindOf(err)
 	if err == nil || kind == fs.KindNoSpace || kind == fs.KindReadOnly || kind == fs.KindAccess {
 		return h, nil

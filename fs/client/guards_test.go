@@ -168,27 +168,3 @@ func TestLossOutlastsRestarts(t *testing.T) {
 		}
 	})
 }
-
-// TestLocksThatTheLeaderRefuses checks that they apply within the mount, and reach the next leader.
-func TestLocksThatTheLeaderRefuses(t *testing.T) {
-	inLockWorld(t, func(t *testing.T, w *lockWorld) {
-		first, second := w.a.program(1), w.a.program(2)
-		w.a.locks(first.request(database, fs.LockWrite))
-		w.old = true
-		w.strict = true
-		w.newLeader()
-		w.a.crash()
-		read := second.request(database, fs.LockRead)
-		w.a.fails(read, fs.KindWouldBlock)
-		if held, err := w.a.Meta().TestLock(t.Context(), read); err != nil || held.PID != 1 {
-			t.Errorf("F_GETLK: %+v, %v", held, err)
-		}
-		granted := make(chan error)
-		go func() { granted <- w.a.lock(waiting(read)) }()
-		w.a.locks(first.request(database, fs.Unlock))
-		w.must(<-granted)
-		w.old = false
-		w.newLeader()
-		w.b.fails(record(database, fs.LockWrite, 0), fs.KindWouldBlock)
-	})
-}

@@ -225,23 +225,3 @@ func TestLockFromDelegationOutlastsItsLeaderAndProcess(t *testing.T) {
 		}
 	})
 }
-
-func TestLeaderWithoutDelegations(t *testing.T) {
-	inLockWorld(t, func(t *testing.T, w *lockWorld) {
-		l := record(database, fs.LockWrite, 0)
-		w.a.keeps(l)
-		w.old = true
-		w.newLeader()
-		w.b.locks(l, record(database, fs.Unlock, 0))
-		w.a.crash()
-		requests := journalTransaction()
-		if took := w.a.locks(requests...); took != time.Duration(len(requests))*roundTrip {
-			t.Errorf("%d requests took %v", len(requests), took)
-		}
-		w.old = false
-		w.newLeader()
-		time.Sleep(5 * time.Second)
-		w.a.keeps(l)
-		w.b.locks(l)
-	})
-}

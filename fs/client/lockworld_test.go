@@ -31,8 +31,6 @@ type lockWorld struct {
 	dir    string
 	node   *meta.Node
 	server *wire.Server
-	old    bool // the node delegates nothing, like one of release 0.4.0
-	strict bool // it also refuses all locks, as that release does with a read-only token
 	a, b   *lockMount
 }
 
@@ -56,29 +54,6 @@ func (w *lockWorld) must(err error) {
 	}
 }
 
-// oldNode hides fs.Delegator.
-type oldNode struct {
-	*meta.Node
-	strict bool
-}
-
-// lockless refuses all requests about locks.
-type lockless struct{ fs.Meta }
-
-func (lockless) Lock(context.Context, fs.Lock) error { return fs.KindReadOnly }
-
-func (lockless) TestLock(context.Context, fs.Lock) (fs.Lock, error) {
-	return fs.Lock{}, fs.KindReadOnly
-}
-
-func (n oldNode) Attach(ctx context.Context, id fs.SessionID) (fs.Meta, error) {
-	s, err := n.Node.Attach(ctx, id)
-	if n.strict {
-		return lockless{s}, err
-	}
-	return struct{ fs.Meta }{s}, err
-}
-
 func (w *lockWorld) startNode() {
 	var err error
 	w.node, err = meta.Open(meta.Options{Dir: w.dir, SessionTTL: 30 * time.Second})
@@ -87,11 +62,7 @@ func (w *lockWorld) startNode() {
 	listener, err := w.net.Listen("node")
 	w.must(err)
 	w.server = wire.NewServer(wire.ServerOptions{SessionKey: []byte("key"), Log: quiet})
-	if w.old {
-		w.server.ServeMeta(oldNode{w.node, w.strict})
-	} else {
-		w.server.ServeMeta(w.node)
-	}
+	w.server.ServeMeta(w.node)
 	go w.server.Serve(listener) // always ErrServerClosed
 }
 

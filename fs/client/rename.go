@@ -9,8 +9,7 @@ import (
 
 // A file that is renamed or linked while open for writing is announced when its writer finishes,
 // not when it gets the name. The Tx requests this with a Commit that has Held set, directly before
-// the operation. A leader of an earlier release accepts that Tx too, but announces the file both
-// times.
+// the operation.
 
 // dentry is a name in a directory.
 type dentry struct {

@@ -8,8 +8,7 @@ import (
 
 // This file carries fs.Delegator.
 
-// LockAndKeep implements fs.Delegator. It is a lock request with Keep, which a leader of release
-// 0.4.0 or earlier ignores.
+// LockAndKeep implements fs.Delegator. It is a lock request with Keep.
 func (s *metaSession) LockAndKeep(ctx context.Context, l fs.Lock) (fs.DelegationID, error) {
 	cl := s.newCall("lock", mLock)
 	defer cl.free()
@@ -26,38 +25,14 @@ func (s *metaSession) UpdateDelegations(ctx context.Context, updates []fs.Delega
 	cl := s.newCall("update delegations", mUpdateDelegations)
 	defer cl.free()
 	cl.req = appendList(cl.req, updates, appendDelegationUpdate)
-	supported, err := s.callIfSupported(ctx, cl)
-	if err != nil {
+	if err := s.call(ctx, cl); err != nil {
 		return nil, err
 	}
 	renewed := make([]bool, len(updates))
-	if !supported {
-		return renewed, nil
-	}
 	for i := range renewed {
 		renewed[i] = cl.d.Bool()
 	}
 	return renewed, cl.decodeErr()
-}
-
-// callIfSupported makes a call, unless the leader lacks its method. An older node refuses the
-// method even if it does not lead, so the refusal counts only after a request that finds the
-// leader.
-func (s *metaSession) callIfSupported(ctx context.Context, cl *call) (supported bool, err error) {
-	if err := s.call(ctx, cl); fs.KindOf(err) != fs.KindUnsupported {
-		return true, err
-	}
-	_, err = s.TestLock(ctx, fs.Lock{Ino: fs.RootIno, End: fs.MaxSize})
-	if fs.KindOf(err) == fs.KindReadOnly { // such a node refuses that too with a read-only token
-		_, err = s.GetAttr(ctx, fs.RootIno)
-	}
-	if err != nil {
-		return false, err
-	}
-	if err := s.call(ctx, cl); fs.KindOf(err) != fs.KindUnsupported {
-		return true, err
-	}
-	return false, nil
 }
 
 // RecalledDelegations implements fs.Delegator.
@@ -65,13 +40,12 @@ func (s *metaSession) RecalledDelegations(ctx context.Context, all bool) (list [
 	cl := s.newCall("await recalls", mRecalledDelegations)
 	defer cl.free()
 	cl.req = fs.AppendBool(cl.req, all)
-	supported := true
 	if all {
-		supported, err = s.callIfSupported(ctx, cl)
+		err = s.call(ctx, cl)
 	} else {
 		err = s.c.poll.do(ctx, cl, true)
 	}
-	if err != nil || !supported {
+	if err != nil {
 		return nil, err
 	}
 	return decodeList(&cl.d, decodeDelegation), cl.decodeErr()

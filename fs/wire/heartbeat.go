@@ -16,8 +16,6 @@ import (
 // Both grow with the nodes, so that traffic would grow with their square. These requests therefore
 // end with the digest of the session's last response, and the responses with their own. If the two
 // are equal, the list is empty, and the map has only the status of the reported disks.
-//
-// Release 0.6.0 ignores the digest of a request. It sends none, and then gets none.
 
 // A responseCache holds the last whole response to one kind of request. The zero value is empty.
 type responseCache struct {
@@ -46,9 +44,6 @@ func (s *metaSession) callWithDigest(
 
 	response := cl.d.B
 	decode(&cl.d)
-	if len(cl.d.B) == 0 {
-		return nil, cl.decodeErr()
-	}
 	digest := cl.d.Uint()
 	if err := cl.decodeErr(); err != nil {
 		return nil, err
@@ -59,14 +54,6 @@ func (s *metaSession) callWithDigest(
 	}
 	cache.last.Store(&knownResponse{digest, bytes.Clone(response)})
 	return nil, nil
-}
-
-// knownDigest reads the end of a request. compares is false if it has no digest.
-func (r *request) knownDigest() (digest uint64, compares bool) {
-	if len(r.d.B) == 0 {
-		return 0, false
-	}
-	return r.d.Uint(), true
 }
 
 func digestOf(encoded []byte) uint64 {
@@ -99,13 +86,12 @@ func indexOfServer(list []fs.ServerStatus, id fs.ServerID) int {
 
 func serveReportStatus(ctx context.Context, m fs.Meta, r *request) error {
 	status := decodeList(&r.d, decodeServerStatus)
-	known, compares := r.knownDigest()
+	known := r.d.Uint()
 	if err := r.malformed(); err != nil {
 		return err
 	}
 	cm, err := m.ReportStatus(ctx, status)
-	if err != nil || !compares {
-		r.out = appendClusterMap(r.out, &cm)
+	if err != nil {
 		return err
 	}
 
@@ -153,13 +139,12 @@ func (s *metaSession) Members(ctx context.Context) (list []fs.Member, err error)
 }
 
 func serveMembers(ctx context.Context, m fs.Meta, r *request) error {
-	known, compares := r.knownDigest()
+	known := r.d.Uint()
 	if err := r.malformed(); err != nil {
 		return err
 	}
 	list, err := m.Members(ctx)
-	if err != nil || !compares {
-		r.out = appendList(r.out, list, appendMember)
+	if err != nil {
 		return err
 	}
 

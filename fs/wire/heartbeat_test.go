@@ -99,22 +99,6 @@ func TestHeartbeatsCarryOnlyChanges(t *testing.T) {
 	}
 }
 
-// TestHeartbeatWithoutDigest makes the request of release 0.6.0.
-func TestHeartbeatWithoutDigest(t *testing.T) {
-	c, s, _ := serveLargeCluster(t)
-	for range 2 {
-		cl := s.newCall("report status", mReportStatus)
-		cl.req = appendList(cl.req, c.m.Status[:1], appendServerStatus)
-		if err := s.call(testContext(t), cl); err != nil {
-			t.Fatal(err)
-		}
-		if m := decodeClusterMap(&cl.d); !reflect.DeepEqual(m, c.m) || len(cl.d.B) > 0 {
-			t.Errorf("the map has %d servers, and %d bytes follow", len(m.Servers), len(cl.d.B))
-		}
-		cl.free()
-	}
-}
-
 func TestTermComesWithoutSessions(t *testing.T) {
 	_, s, _ := serveLargeCluster(t)
 	ctx := testContext(t)

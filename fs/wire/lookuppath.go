@@ -6,8 +6,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// LookupPath is a request for the attributes of a directory, with names after it. A server of
-// release 0.8.0 or earlier ignores those, and its response ends after the directory.
+// LookupPath is a request for the attributes of a directory, with names after it.
 
 // LookupPath implements fs.RemoteSpeculation.
 func (s *speculation) LookupPath(ctx context.Context, dir fs.Ino, names []string) (found []fs.Attr, missing bool, err error) {
@@ -20,10 +19,6 @@ func (s *speculation) LookupPath(ctx context.Context, dir fs.Ino, names []string
 
 	found = make([]fs.Attr, 1, 1+len(names))
 	found[0].Decode(&cl.d)
-	if cl.d.Err == nil && len(cl.d.B) == 0 {
-		return nil, false, fs.Errorf(cl.op, fs.KindUnsupported, "", "the leader runs an earlier release")
-	}
-
 	for n := cl.d.Count(); n > 0 && cl.d.Err == nil && len(found) <= len(names); n-- {
 		var a fs.Attr
 		a.Decode(&cl.d)

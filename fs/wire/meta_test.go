@@ -29,6 +29,7 @@ func TestEveryCall(t *testing.T) {
 	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	own := map[string]bool{
 		"Session": true, "Propose": true, "Sync": true, "Alloc": true, "Speculate": true, "Close": true, "Lock": true,
+		"Walk": true, "Keys": true, // their responses must fit the request; see the conformance suite
 	}
 	v := reflect.ValueOf(s)
 	for i := range reflect.TypeFor[fs.Meta]().NumMethod() {

@@ -70,7 +70,7 @@ func servePropose(ctx context.Context, m fs.Meta, r *request) error {
 	if len(r.d.B) > 0 { // see appendProposal
 		wait = fs.Wait(r.d.Uint())
 	}
-	tx.NoWait = len(r.d.B) > 0 && r.d.Uint() == 1
+	tx.NoWait = r.d.Bool()
 	if err := r.malformed(); err != nil {
 		return err
 	}
@@ -421,7 +421,7 @@ func serveNote(ctx context.Context, m fs.Meta, r *request) error {
 }
 
 func serveMetaStatus(ctx context.Context, m fs.Meta, r *request) error {
-	termOnly := len(r.d.B) > 0 && r.d.Bool()
+	termOnly := r.d.Bool()
 	st, err := m.Status(ctx)
 	if termOnly {
 		st.Sessions = nil

@@ -351,7 +351,7 @@ func (s *metaSession) Note(ctx context.Context, name string) ([]byte, error) {
 func (s *metaSession) Status(ctx context.Context) (fs.MetaStatus, error) {
 	cl := s.newCall("metadata status", mMetaStatus)
 	defer cl.free()
-	if replay.IsTermOnly(ctx) { // release 0.6.0 ignores this
+	if replay.IsTermOnly(ctx) {
 		cl.req = fs.AppendBool(cl.req, true)
 	}
 	if err := s.call(ctx, cl); err != nil {

@@ -46,11 +46,7 @@ func serveWalk(ctx context.Context, m fs.Meta, r *request) error {
 	if err := r.malformed(); err != nil {
 		return err
 	}
-	objects, err := fs.AsObjectReader(m)
-	if err != nil {
-		return err
-	}
-	w, err := objects.Walk(ctx, &q)
+	w, err := m.Walk(ctx, &q)
 	if err != nil {
 		return err
 	}
@@ -89,11 +85,7 @@ func serveKeys(ctx context.Context, m fs.Meta, r *request) error {
 	if err := r.malformed(); err != nil {
 		return err
 	}
-	objects, err := fs.AsObjectReader(m)
-	if err != nil {
-		return err
-	}
-	keys, err := objects.Keys(ctx, &q)
+	keys, err := m.Keys(ctx, &q)
 	if err != nil {
 		return err
 	}

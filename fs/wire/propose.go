@@ -186,24 +186,16 @@ func (s *metaSession) withdraw(o *pendingTx) bool {
 	return !o.State.resent
 }
 
-// appendProposal encodes the request of mPropose. A leader of release 0.4.0 or earlier reads only
-// the stage before the Tx. Later ones prefer the stage after it. A last byte means fs.Tx.NoWait.
+// appendProposal encodes the request of mPropose. The stage after the Tx overrides the one before,
+// for which release 0.10.0 sends fs.Accepted in place of fs.Queued. A last byte means fs.Tx.NoWait.
 func (s *metaSession) appendProposal(b []byte, o *pendingTx, wait fs.Wait, noWait bool) []byte {
-	b = fs.AppendUint(b, waitAtOldLeader(wait))
+	b = fs.AppendUint(b, wait)
 	b = append(b, o.Tx...)
 	b = fs.AppendUint(b, wait)
 	if noWait {
 		b = append(b, 1)
 	}
 	return b
-}
-
-// waitAtOldLeader returns the same stage for a leader that does not know fs.Queued.
-func waitAtOldLeader(wait fs.Wait) fs.Wait {
-	if wait == fs.Queued {
-		return fs.Accepted
-	}
-	return wait
 }
 
 // checkStale unregisters the session if err says that it has ended, so that its Txs are not

@@ -122,7 +122,7 @@ func (s *shardStore) Carried() (machine string, bytes uint64) {
 }
 
 // putReserve is a flag of a Put request: the caller's context is from fs.WithReserve. The flags
-// follow the owner, and are left out if none is set. Releases up to 0.3.0 ignore them.
+// follow the owner, and are left out if none is set.
 const putReserve uint64 = 1
 
 // Put implements fs.ShardStore.

@@ -54,10 +54,7 @@ func (r *request) malformed() error {
 
 func servePut(ctx context.Context, store fs.ShardStore, r *request) error {
 	addr, owner := decodeShardAddr(&r.d), decodeOwner(&r.d)
-	var flags uint64
-	if len(r.d.B) > 0 {
-		flags = r.d.Uint()
-	}
+	flags := r.d.Uint()
 	if err := r.malformed(); err != nil {
 		return err
 	}

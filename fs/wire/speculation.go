@@ -82,10 +82,10 @@ func (s *speculation) Tx() *fs.Tx {
 	return tx
 }
 
-// TxErr implements fs.BoundedSpeculation.
+// TxErr implements fs.Speculation.
 func (s *speculation) TxErr() error { return s.txErr }
 
-// Seal implements fs.BoundedSpeculation. A server of release 0.7.0 or earlier sends the Tx instead.
+// Seal implements fs.Speculation.
 func (s *speculation) Seal(ctx context.Context) error {
 	cl := s.newCall("speculate", mSpeculationTx)
 	defer cl.free()

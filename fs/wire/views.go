@@ -85,13 +85,11 @@ func serveSpeculationTx(ctx context.Context, _ fs.Meta, r *request) error {
 	if r.view == nil {
 		return fs.Errorf("speculate", fs.KindInvalid, "", "the request names no transaction")
 	}
-	bounded, isBounded := r.view.spec.(fs.BoundedSpeculation)
-	seals := r.d.Bool()
-	switch {
-	case seals && isBounded:
-		return bounded.Seal(ctx)
-	case isBounded && bounded.TxErr() != nil:
-		return bounded.TxErr()
+	if seals := r.d.Bool(); seals {
+		return r.view.spec.Seal(ctx)
+	}
+	if err := r.view.spec.TxErr(); err != nil {
+		return err
 	}
 	r.out = r.view.spec.Tx().Append(r.out)
 	return nil

@@ -2,13 +2,11 @@ package s3_test
 
 import (
 	"bytes"
-	"context"
 	"crypto/hmac"
 	"crypto/sha1"
 	"encoding/base64"
 	"fmt"
 	"mime/multipart"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -240,23 +238,4 @@ func TestWhatIsNotOfferedIsRefused(t *testing.T) {
 	w.want("404 NoSuchVersion", "DELETE", "bkt/f?versionId=1", "")
 	w.want("200", "GET", "bkt?versioning", "")
 	w.has("bkt/f?v=2", "content")
-}
-
-// oldLeader is a session whose leader does not know the reads of objects.
-type oldLeader struct {
-	fs.Meta
-	fs.ObjectReader
-}
-
-func (oldLeader) Walk(context.Context, *fs.WalkRequest) (fs.Walk, error) {
-	return fs.Walk{}, fs.KindUnsupported
-}
-
-func TestUnderAnOldLeader(t *testing.T) {
-	w := newWorld(t)
-	w.Client = w.serve(must(net.Listen("tcp", "127.0.0.1:0")), func() fs.Meta { return oldLeader{Meta: w.session()} })
-	for _, request := range []string{"PUT bkt/f", "GET bkt/f", "GET bkt", "GET ", "DELETE bkt/f", "PUT new"} {
-		method, target, _ := strings.Cut(request, " ")
-		w.want("503 ServiceUnavailable", method, target, "")
-	}
 }

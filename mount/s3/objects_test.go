@@ -188,7 +188,6 @@ func TestRanges(t *testing.T) {
 // changingMeta changes the file system just before the extents of a file are read.
 type changingMeta struct {
 	fs.Meta
-	fs.ObjectReader
 	change func(off int64)
 }
 
@@ -210,7 +209,7 @@ func TestADownloadIsNeverAMixture(t *testing.T) {
 	var once sync.Once
 	w.Client = w.serve(must(net.Listen("tcp", "127.0.0.1:0")), func() fs.Meta {
 		m := w.session()
-		return changingMeta{m, must(fs.AsObjectReader(m)), func(int64) { once.Do(func() { fill('b') }) }}
+		return changingMeta{m, func(int64) { once.Do(func() { fill('b') }) }}
 	})
 	if res := w.has("bkt/f", strings.Repeat("b", 40)); res.Header.Get("ETag") != w.want("200", "HEAD", "bkt/f",
 		"").Header.Get("ETag") {

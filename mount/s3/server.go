@@ -82,11 +82,11 @@ type Server struct {
 }
 
 // New returns a Server. The caller must call Run.
-func New(o Options) (*Server, error) {
-	store, err := objects.New(objects.Options{
+func New(o Options) *Server {
+	store := objects.New(objects.Options{
 		Writer: o.Writer, Reader: o.Reader, Stripes: o.Stripes, Inlined: o.Inlined, Clock: o.Clock, Log: o.Log,
 	})
-	return &Server{o: o, objects: store}, err
+	return &Server{o: o, objects: store}
 }
 
 // Run does the server's background work until ctx ends.

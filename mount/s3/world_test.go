@@ -116,10 +116,10 @@ func (w *world) propose(ops ...fs.Op) fs.Result {
 
 // serve starts a server, as on a node of its own, and returns a client of it that acts as root.
 func (w *world) serve(l net.Listener, session func() fs.Meta) *s3test.Client {
-	w.server = must(s3.New(s3.Options{
+	w.server = s3.New(s3.Options{
 		Writer: session(), Reader: session(), Stripes: w.stripes, Keys: w.keys, Clock: w.clock, Domain: "s3.test",
 		Log: slog.New(slog.NewTextHandler(w.t.Output(), nil)),
-	}))
+	})
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	server := w.server

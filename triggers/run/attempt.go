@@ -109,9 +109,7 @@ func (a *attempt) examineCluster() {
 	f, view := &a.facts, a.host.View()
 	f.waited, f.fullDisks = a.waited.Load(), a.fullDisks.Load()
 
-	if bounded, ok := view.(fs.BoundedSpeculation); ok {
-		f.txErr = bounded.TxErr()
-	}
+	f.txErr = view.TxErr()
 	if monitored, ok := view.(*monitoredView); ok {
 		f.lostMetadata, f.remote = monitored.lost, monitored.remote
 	}

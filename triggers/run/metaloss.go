@@ -35,22 +35,6 @@ func observe[T any](s *monitoredView, v T, err error) (T, error) {
 	return v, err
 }
 
-// TxErr implements fs.BoundedSpeculation.
-func (s *monitoredView) TxErr() error {
-	if bounded, ok := s.Speculation.(fs.BoundedSpeculation); ok {
-		return bounded.TxErr()
-	}
-	return nil
-}
-
-// Seal implements fs.BoundedSpeculation.
-func (s *monitoredView) Seal(ctx context.Context) error {
-	if bounded, ok := s.Speculation.(fs.BoundedSpeculation); ok {
-		return bounded.Seal(ctx)
-	}
-	return nil
-}
-
 // Propose implements fs.Speculation. A conflict here is an ordinary error for the function.
 func (s *monitoredView) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	res, err := s.Speculation.Propose(ctx, tx, wait)

@@ -6,16 +6,9 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-func (e *env) objects(m fs.Meta) fs.ObjectReader {
-	e.Helper()
-	r, err := fs.AsObjectReader(m)
-	e.ok(err)
-	return r
-}
-
 func (e *env) walk(m fs.Meta, q fs.WalkRequest) fs.Walk {
 	e.Helper()
-	w, err := e.objects(m).Walk(e.ctx, &q)
+	w, err := m.Walk(e.ctx, &q)
 	e.ok(err)
 	return w
 }
@@ -127,7 +120,7 @@ func testKeys(e *env) {
 		for _, limit := range []int{1, 2, 100} {
 			var got []string
 			for q := (fs.KeysRequest{Cred: fs.Cred{UID: 7, GID: 7}, Dir: top, Shallow: shallow, Limit: limit}); ; {
-				keys, err := e.objects(m).Keys(e.ctx, &q)
+				keys, err := m.Keys(e.ctx, &q)
 				e.ok(err)
 				for _, k := range keys.List {
 					got = append(got, k.Name)

@@ -16,6 +16,14 @@ func (refused) Speculate(fs.SpeculateOptions) fs.Speculation { return nil }
 
 func (refused) Alloc(context.Context) (fs.Ino, fs.StripeID, error) { return 0, 0, errRefused }
 
+func (refused) Walk(context.Context, *fs.WalkRequest) (fs.Walk, error) {
+	return fs.Walk{}, errRefused
+}
+
+func (refused) Keys(context.Context, *fs.KeysRequest) (fs.Keys, error) {
+	return fs.Keys{}, errRefused
+}
+
 func (refused) Triggers(context.Context) ([]fs.Trigger, error) { return nil, errRefused }
 
 func (refused) TriggerVersions(context.Context, string) ([]fs.TriggerVersion, error) {

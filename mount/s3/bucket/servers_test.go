@@ -153,7 +153,7 @@ func newFileSystem(t *testing.T) (s3.Options, accesskey.Key) {
 // startGateway starts wakefs's own S3 server with one bucket.
 func startGateway(t *testing.T, start func(*httptest.Server)) Config {
 	options, key := newFileSystem(t)
-	gateway := must(s3.New(options))
+	gateway := s3.New(options)
 	var running sync.WaitGroup
 	running.Go(func() { gateway.Run(t.Context()) })
 	t.Cleanup(running.Wait)

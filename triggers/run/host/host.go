@@ -107,12 +107,11 @@ const sealFrom = 1024
 // Seal frees what the call has needed only while it ran, before the commit of its tx takes memory
 // too. Nothing can be read from the View afterwards.
 func (h *Host) Seal(ctx context.Context, tx *fs.Tx) error {
-	view, ok := h.view.(fs.BoundedSpeculation)
-	if !ok || len(tx.Ops) < sealFrom {
+	if len(tx.Ops) < sealFrom {
 		return nil
 	}
 	*h.cache = *newCache(h.batch, h.cred.UID)
-	return view.Seal(ctx)
+	return h.view.Seal(ctx)
 }
 
 // Abandon deletes the shards that the invocation stored and that will never be committed.

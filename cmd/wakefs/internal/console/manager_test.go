@@ -53,10 +53,8 @@ func (d desk) lookup(p string) fs.Attr {
 	if p == "/" {
 		return fs.Attr{Ino: fs.RootIno}
 	}
-	from, err := fs.AsObjectReader(d.files.Meta())
-	check(d.t, err)
 	names := strings.Split(p[1:], "/")
-	walk, err := from.Walk(d.t.Context(), &fs.WalkRequest{Names: names})
+	walk, err := d.files.Meta().Walk(d.t.Context(), &fs.WalkRequest{Names: names})
 	check(d.t, err)
 	if len(walk.Steps) <= len(names) {
 		return fs.Attr{}

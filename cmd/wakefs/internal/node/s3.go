@@ -89,10 +89,7 @@ func (n *Node) openS3(ctx context.Context) (err error) {
 				"forwarded_for", r.ForwardedFor)
 		}
 	}
-	server, err := s3.New(o)
-	if err != nil {
-		return err
-	}
+	server := s3.New(o)
 	n.group.Go("the S3 server", server.Run)
 	n.serveHTTP(&n.s3.httpServer, server)
 	return nil

@@ -11,8 +11,8 @@ import (
 // costs the erasure code's overhead instead of a copy on every metadata node. A shared stripe is
 // deleted with its last file. A mostly dead one is emptied by packing its remaining files again.
 //
-// The leader usually moves inline data before it is packed here (inline.go). It does not if it is
-// of release 0.7.0 or earlier, or if only this node's metadata disk is short of space.
+// The leader usually moves inline data before it is packed here (inline.go). It does not if only
+// this node's metadata disk is short of space.
 const (
 	smallFile  = 64 << 10         // bytes; files up to this size are packed
 	packAfter  = 10 * time.Minute // idle time before a file is packed

@@ -296,7 +296,7 @@ func (r *reconnecting) RunDelegations(ctx context.Context) {
 		if err != nil && fs.Sleep(ctx, retryDelay) != nil {
 			return
 		}
-		if fs.KindOf(err) == fs.KindUnsupported { // only another leader can delegate
+		if fs.KindOf(err) == fs.KindUnsupported { // this service delegates nothing
 			receive(ctx, asked)
 		}
 	}

@@ -38,10 +38,8 @@ func (r *reconnecting) Lock(ctx context.Context, want fs.Lock) error {
 	h := &r.locks
 	want.Acknowledges = true
 	if want.Type == fs.LockClosing {
-		if _, err := r.request(ctx, want); !refusesLocks(err) {
-			return err
-		}
-		return nil
+		_, err := r.request(ctx, want)
+		return err
 	}
 	if err := h.mu.lockUnlessEnded(ctx); err != nil {
 		return err
@@ -65,9 +63,6 @@ func (r *reconnecting) Lock(ctx context.Context, want fs.Lock) error {
 	for {
 		pass := h.passes.Load()
 		g, err := r.request(ctx, want)
-		if refusesLocks(err) {
-			return h.lockLocally(ctx, want)
-		}
 		failed := err != nil && fs.KindOf(err) != fs.KindLockLost
 		if failed && want.Type == fs.LockRead { // a failed downgrade changes nothing
 			for _, l := range before {
@@ -120,9 +115,6 @@ func (r *reconnecting) unlockLocked(ctx context.Context, l fs.Lock) error {
 	}
 	h.flights.disturb(l.Ino)
 	_, err = retry(ctx, r, func(s fs.Meta) (struct{}, error) { return struct{}{}, h.send(ctx, s, l) })
-	if refusesLocks(err) {
-		return nil
-	}
 	if fs.KindOf(err) != fs.KindLockLost {
 		return err
 	}
@@ -262,7 +254,6 @@ func (h *heldLocks) reassert(ctx context.Context, s fs.Meta, always bool) error 
 		}
 		switch err := s.Lock(ctx, l); fs.KindOf(err) {
 		case fs.KindLast: // no error
-		case fs.KindReadOnly: // see refusesLocks
 		case fs.KindLockLost, fs.KindWouldBlock: // the latter if the lock had no mark
 			lost[l.Ino] = true
 			h.loseLocked(l.Ino)

@@ -11,11 +11,7 @@ import (
 
 // TestLock implements fs.Meta.
 func (r *reconnecting) TestLock(ctx context.Context, want fs.Lock) (fs.Lock, error) {
-	held, err := retry(ctx, r, func(s fs.Meta) (fs.Lock, error) { return s.TestLock(ctx, want) })
-	if refusesLocks(err) {
-		return r.locks.testLocally(ctx, want)
-	}
-	return held, err
+	return retry(ctx, r, func(s fs.Meta) (fs.Lock, error) { return s.TestLock(ctx, want) })
 }
 
 // Lookup implements fs.Meta.
@@ -65,24 +61,12 @@ func (r *reconnecting) StatFS(ctx context.Context) (fs.StatFS, error) {
 
 // Walk implements fs.ObjectReader.
 func (r *reconnecting) Walk(ctx context.Context, q *fs.WalkRequest) (fs.Walk, error) {
-	return retry(ctx, r, func(s fs.Meta) (fs.Walk, error) {
-		objects, err := fs.AsObjectReader(s)
-		if err != nil {
-			return fs.Walk{}, err
-		}
-		return objects.Walk(ctx, q)
-	})
+	return retry(ctx, r, func(s fs.Meta) (fs.Walk, error) { return s.Walk(ctx, q) })
 }
 
 // Keys implements fs.ObjectReader.
 func (r *reconnecting) Keys(ctx context.Context, q *fs.KeysRequest) (fs.Keys, error) {
-	return retry(ctx, r, func(s fs.Meta) (fs.Keys, error) {
-		objects, err := fs.AsObjectReader(s)
-		if err != nil {
-			return fs.Keys{}, err
-		}
-		return objects.Keys(ctx, q)
-	})
+	return retry(ctx, r, func(s fs.Meta) (fs.Keys, error) { return s.Keys(ctx, q) })
 }
 
 // Triggers implements fs.Meta.

@@ -49,8 +49,8 @@ func (s *Store) needsMap() bool {
 	return !s.mu.loaded || s.mu.absent && time.Since(s.mu.fetched) > mapMaxAge
 }
 
-// skipped returns the members of a group that a write leaves out, as a bit mask. A leader of an
-// earlier release does not clear fs.PG.Absent when the member returns.
+// skipped returns the members of a group that a write leaves out, as a bit mask. A member may have
+// returned before the leader has cleared its bit in fs.PG.Absent.
 func (s *Store) skipped(pg *fs.PG) (mask uint32) {
 	for i, id := range pg.Members {
 		if pg.Absent&(1<<i) != 0 && !s.Healthy(id) {

@@ -164,7 +164,7 @@ func (s *Store) handOver(
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		if !r.works.Load() { // an older or a stalled node is not sent the data in vain
+		if !r.works.Load() { // a stalled node is not sent the data in vain
 			_, result.err = r.PutStripe(ctx, st, owner, nil)
 		}
 		if result.err == nil {

@@ -163,7 +163,7 @@ func TestRelayComputesParity(t *testing.T) {
 	})
 }
 
-func TestOlderNodeIsNotSentDataInVain(t *testing.T) {
+func TestNodeThatDoesNotRelayIsNotSentDataInVain(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		w := newRelayWorld(t, fs.Scheme{K: 2, M: 1}, false)
 		for range 5 {

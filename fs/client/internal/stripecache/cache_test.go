@@ -216,7 +216,7 @@ func TestRenamedFile(t *testing.T) {
 	}{
 		"the same history": {func(*world) {}, 0},
 		"another history":  {func(w *world) { w.history++ }, stripes},
-		"an older node":    {func(w *world) { w.onHash = func() error { return fs.KindUnsupported } }, stripes},
+		"no hashes":        {func(w *world) { w.onHash = func() error { return fs.KindUnsupported } }, stripes},
 	}
 	for name, c := range cases {
 		for _, piece := range []int{4 * largeRead, largeRead} { // whole copies, and parts

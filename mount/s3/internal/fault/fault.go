@@ -107,8 +107,6 @@ func From(err error) *Error {
 			"abort unfinished uploads, or have the quota raised")
 	case fs.KindNoSpace:
 		return InsufficientStorage.New("the file system is full")
-	case fs.KindUnsupported:
-		return ServiceUnavailable.New("the node that leads the cluster runs a release without S3; upgrade it")
 	case fs.KindUnavailable, fs.KindNotLeader, fs.KindStale, fs.KindTimeout, fs.KindCanceled, fs.KindConflict,
 		fs.KindNotFound:
 		return ServiceUnavailable.New("the request cannot be served at the moment; try again")

@@ -18,7 +18,7 @@ var bucketXattrs = []string{TagsXattr, LocationXattr, CORSXattr, publicXattr}
 
 // Bucket returns a bucket that cred may enter.
 func (s *Store) Bucket(ctx context.Context, cred fs.Cred, name string) (Bucket, error) {
-	p, err := locate(ctx, s.reader, &Ref{Cred: cred, Bucket: name}, bucketXattrs, false)
+	p, err := locate(ctx, s.o.Reader, &Ref{Cred: cred, Bucket: name}, bucketXattrs, false)
 	if err != nil {
 		return Bucket{}, err
 	}

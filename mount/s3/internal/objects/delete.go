@@ -36,7 +36,7 @@ func (s *Store) Delete(ctx context.Context, ref *Ref, cond Conditions) error {
 // bring it back without the file that happened to be the last in it.
 func (s *Store) prune(ctx context.Context, cred *fs.Cred, names []string) error {
 	for ; len(names) > 1; names = names[:len(names)-1] {
-		w, err := walk(ctx, s.writer, &fs.WalkRequest{Cred: *cred, Names: names})
+		w, err := walk(ctx, s.o.Writer, &fs.WalkRequest{Cred: *cred, Names: names})
 		if err != nil {
 			return err
 		}

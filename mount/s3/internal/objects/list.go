@@ -32,7 +32,7 @@ func (s *Store) List(ctx context.Context, cred fs.Cred, bucket string, q Query) 
 	ctx, cancel := context.WithTimeout(ctx, metaTimeout)
 	defer cancel()
 	base := q.Prefix[:strings.LastIndexByte(q.Prefix, '/')+1] // the key of the folder to start in
-	p, err := locate(ctx, s.reader, &Ref{cred, bucket, base}, nil, false)
+	p, err := locate(ctx, s.o.Reader, &Ref{cred, bucket, base}, nil, false)
 	if err != nil {
 		return Listing{}, err
 	}
@@ -60,7 +60,7 @@ func (s *Store) List(ctx context.Context, cred fs.Cred, bucket string, q Query) 
 		if q.Delimiter != "" && !req.Shallow {
 			req.Limit = min(req.Limit, rollUpBatch)
 		}
-		keys, err := s.reader.Keys(ctx, &req)
+		keys, err := s.o.Reader.Keys(ctx, &req)
 		if fs.KindOf(err) == fs.KindNotFound { // the folder has been removed
 			return l.Listing, nil
 		} else if err != nil {

@@ -36,7 +36,7 @@ func objectOf(a *fs.Attr) Object {
 
 // Stat returns an object that the caller may read. forRead saves Read a lookup.
 func (s *Store) Stat(ctx context.Context, ref *Ref, forRead bool) (*Object, error) {
-	p, err := locate(ctx, s.reader, ref, objectXattrs, forRead)
+	p, err := locate(ctx, s.o.Reader, ref, objectXattrs, forRead)
 	switch {
 	case err != nil:
 		return nil, err
@@ -62,11 +62,7 @@ func (s *Store) Stat(ctx context.Context, ref *Ref, forRead bool) (*Object, erro
 
 // CheckFile returns an error of the file system unless ref is a regular file that may be read.
 func CheckFile(ctx context.Context, m fs.Meta, ref *Ref) error {
-	from, err := fs.AsObjectReader(m)
-	if err != nil {
-		return err
-	}
-	switch p, err := locate(ctx, from, ref, nil, false); {
+	switch p, err := locate(ctx, m, ref, nil, false); {
 	case fault.NoSuchBucket.Matches(err), err == nil && !p.found():
 		return fs.KindNotFound
 	case err != nil:

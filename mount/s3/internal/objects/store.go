@@ -29,7 +29,7 @@ import (
 // Options configure a Store.
 type Options struct {
 	// Writer proposes, and Reader answers. They are two sessions, because a session sees its own
-	// Txs before they are durable. Both must be fs.ObjectReaders.
+	// Txs before they are durable.
 	Writer, Reader fs.Meta
 	Stripes        *client.Stripes
 	Inlined        func(fs.Ino) // see client.Options
@@ -42,13 +42,12 @@ type Store struct {
 	// MaxReceipts is how many receipts a Sweep leaves at most. It must not change during one.
 	MaxReceipts int
 
-	o              Options
-	writer, reader fs.ObjectReader
-	durable        *client.Client // of Options.Reader
-	files          *client.Client // of the writer
-	proposals      chan struct{}  // a semaphore
-	streams        chan struct{}  // a semaphore for reads with large buffers
-	sums           sumCache
+	o         Options
+	durable   *client.Client // of Options.Reader
+	files     *client.Client // of the writer
+	proposals chan struct{}  // a semaphore
+	streams   chan struct{}  // a semaphore for reads with large buffers
+	sums      sumCache
 
 	// idle has the open uploads that the last Sweep found abandoned, with their times. Only Sweep
 	// uses it.
@@ -66,7 +65,7 @@ const (
 )
 
 // New returns a Store. The caller must call Run.
-func New(o Options) (*Store, error) {
+func New(o Options) *Store {
 	s := &Store{
 		o: o, proposals: make(chan struct{}, maxProposals), streams: make(chan struct{}, maxStreams),
 		held: map[fs.Ino]int{}, MaxReceipts: defaultMaxReceipts,
@@ -75,11 +74,7 @@ func New(o Options) (*Store, error) {
 	s.files = client.New(client.Options{
 		Meta: o.Writer, Stripes: o.Stripes, Clock: o.Clock, Log: o.Log, Holds: s.holds, Inlined: o.Inlined,
 	})
-	var err error
-	if s.writer, err = fs.AsObjectReader(o.Writer); err == nil {
-		s.reader, err = fs.AsObjectReader(o.Reader)
-	}
-	return s, err
+	return s
 }
 
 // Run keeps the sessions alive and removes abandoned uploads, until ctx ends.
@@ -88,7 +83,7 @@ func (s *Store) Run(ctx context.Context) {
 	repeat := func(first, every time.Duration, failure string, do func() error) {
 		wg.Go(func() {
 			for wait := first; fs.Sleep(ctx, wait) == nil; wait = every {
-				if err := do(); err != nil && ctx.Err() == nil && fs.KindOf(err) != fs.KindUnsupported {
+				if err := do(); err != nil && ctx.Err() == nil {
 					s.o.Log.Warn(failure, "err", err)
 				}
 			}
@@ -103,7 +98,7 @@ func (s *Store) Run(ctx context.Context) {
 
 // Ping returns an error unless the metadata can be read.
 func (s *Store) Ping(ctx context.Context) error {
-	_, err := s.reader.Walk(ctx, &fs.WalkRequest{})
+	_, err := s.o.Reader.Walk(ctx, &fs.WalkRequest{})
 	return err
 }
 
@@ -158,9 +153,9 @@ type planner func(from fs.ObjectReader) (*fs.Tx, error)
 // plan asks the writer's session, which need not wait for the commits of other requests. Unless a
 // Tx follows, the answer might rest on one that is then lost, so the reader's must confirm it.
 func (s *Store) plan(p planner) (*fs.Tx, error) {
-	tx, err := p(s.writer)
+	tx, err := p(s.o.Writer)
 	if refusal := new(*fault.Error); tx == nil && err == nil || errors.As(err, refusal) {
-		return p(s.reader)
+		return p(s.o.Reader)
 	}
 	return tx, err
 }

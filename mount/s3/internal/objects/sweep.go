@@ -87,7 +87,7 @@ func (s *Store) Sweep(ctx context.Context) error {
 		s.idle[u.Attr.Ino] = u.Attr.Mtime
 		return before[u.Attr.Ino] == u.Attr.Mtime
 	}
-	w, err := walkUploads(ctx, s.reader)
+	w, err := walkUploads(ctx, s.o.Reader)
 	if err != nil || len(w.Steps) < 2 {
 		return err
 	}
@@ -130,7 +130,7 @@ func (s *Store) sweepBucket(ctx context.Context, folder string, abandoned func(*
 	if err != nil || !gone {
 		return err
 	}
-	w, err := walkUploads(ctx, s.reader, folder)
+	w, err := walkUploads(ctx, s.o.Reader, folder)
 	if err == nil && len(w.Steps) == 3 && w.Steps[2].Empty {
 		_, err = s.propose(ctx, &fs.Tx{Ops: []fs.Op{&fs.Unlink{Parent: w.Steps[1].Attr.Ino, Name: folder, Dir: true}}})
 	}

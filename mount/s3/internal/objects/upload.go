@@ -160,7 +160,7 @@ func (s *Store) findUpload(ctx context.Context, ref *Ref, id, folder string) (*U
 		return nil, err
 	}
 	folder = cmp.Or(folder, inodeName(b.Attr.Ino))
-	w, err := walkUploads(ctx, s.reader, folder, id)
+	w, err := walkUploads(ctx, s.o.Reader, folder, id)
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +211,7 @@ func (s *Store) Uploads(ctx context.Context, cred fs.Cred, bucket string) ([]Upl
 
 // eachUpload calls fn for the uploads in a folder of fs.UploadDir, without their Settings.
 func (s *Store) eachUpload(ctx context.Context, folder string, fn func(*Upload) error) error {
-	w, err := walkUploads(ctx, s.reader, folder)
+	w, err := walkUploads(ctx, s.o.Reader, folder)
 	if err != nil || len(w.Steps) < 3 {
 		return err
 	}

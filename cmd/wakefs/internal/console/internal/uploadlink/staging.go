@@ -45,11 +45,7 @@ func stagingPath(below ...string) []string {
 
 // walk walks as root. It does not trust an fs.UploadDir that another user has made.
 func (s *Store) walk(ctx context.Context, names []string) (fs.Walk, error) {
-	from, err := fs.AsObjectReader(s.cfg.Files.Meta())
-	if err != nil {
-		return fs.Walk{}, err
-	}
-	w, err := from.Walk(ctx, &fs.WalkRequest{Names: names, Xattrs: []string{labelXattr}})
+	w, err := s.cfg.Files.Meta().Walk(ctx, &fs.WalkRequest{Names: names, Xattrs: []string{labelXattr}})
 	if err != nil || len(w.Steps) == 1 {
 		return w, err
 	}

@@ -27,9 +27,7 @@ func newAlbum(t *testing.T, files ...string) *album {
 	t.Cleanup(func() { a.must(node.Close()) })
 	session, err := node.OpenSession(t.Context(), "test")
 	a.must(err)
-	reader, err := fs.AsObjectReader(session)
-	a.must(err)
-	a.overtaken = &overtakenMeta{Meta: session, ObjectReader: reader, rival: func() {}}
+	a.overtaken = &overtakenMeta{Meta: session, rival: func() {}}
 	c := client.New(client.Options{Meta: a.overtaken, Stripes: client.NewStripes(session, nil, 1), Clock: clock})
 	a.FS = &FS{Files: c, Clock: clock, WithTimeout: context.WithCancel}
 	for _, p := range files {

@@ -134,9 +134,6 @@ func (o *op) put(p string, replace bool, fill func(created fs.Ino, inherits bool
 		return at(p, err)
 	}
 	_, err = o.propose(&fs.Publish{Ino: a.Ino, Parent: dir.Ino, Name: path.Base(p)})
-	if fs.KindOf(err) == fs.KindInvalid {
-		return fs.Errorf("create", fs.KindInvalid, p, "if the leader runs release 0.2.0, upgrade it first")
-	}
 	return at(p, err)
 }
 
@@ -201,15 +198,8 @@ func (u *FS) mayRewrite(ctx context.Context, p string) bool {
 func (u *FS) room(ctx context.Context, p string) (int64, error) {
 	ctx, cancel := u.WithTimeout(ctx)
 	defer cancel()
-	from, err := fs.AsObjectReader(u.Files.Meta())
-	if err != nil {
-		return 0, err
-	}
 	names := strings.Split(p[1:], "/")
-	w, err := from.Walk(ctx, &fs.WalkRequest{Cred: u.Cred, Names: names})
-	if fs.KindOf(err) == fs.KindUnsupported { // a leader of release 0.2.0 has no quotas either
-		return fs.MaxSize, nil
-	}
+	w, err := u.Files.Meta().Walk(ctx, &fs.WalkRequest{Cred: u.Cred, Names: names})
 	return client.RoomAt(&w, len(names)), err
 }
 

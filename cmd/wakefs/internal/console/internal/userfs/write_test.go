@@ -14,7 +14,6 @@ import (
 // overtakenMeta calls rival before each change to a speculation.
 type overtakenMeta struct {
 	fs.Meta
-	fs.ObjectReader
 	rival func()
 }
 
@@ -63,9 +62,7 @@ func TestFolderIsCreatedByAnotherMeanwhile(t *testing.T) {
 			defer func() { must(node.Close()) }()
 			session, err := node.OpenSession(ctx, "test")
 			must(err)
-			reader, err := fs.AsObjectReader(session)
-			must(err)
-			overtaken := &overtakenMeta{Meta: session, ObjectReader: reader}
+			overtaken := &overtakenMeta{Meta: session}
 			files := client.New(client.Options{Meta: overtaken, Stripes: client.NewStripes(session, nil, 1), Clock: clock})
 			old, err := files.MkdirAll(ctx, &fs.Cred{}, "/old", 0o755)
 			must(err)
