@@ -148,7 +148,7 @@ func TestPlaceKeepsDomainsApart(t *testing.T) {
 		if r.IntN(2) == 0 {
 			s = fs.Scheme{K: uint8(1 + r.IntN(4)), M: uint8(r.IntN(4))}
 		}
-		members, err := Place(servers, s, r)
+		members, err := placeAmong(servers, s, r)
 		if s.Shards() > len(servers) {
 			if !errors.Is(err, fs.KindUnavailable) {
 				t.Fatalf("%d servers for %v: %v", len(servers), s, err)
@@ -234,7 +234,7 @@ func TestPlaceSpreadsEvenlyOverTooFewDomains(t *testing.T) {
 		})
 	}
 	for range 100 {
-		members, err := Place(servers, fs.Scheme{K: 4, M: 2}, r)
+		members, err := placeAmong(servers, fs.Scheme{K: 4, M: 2}, r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -255,7 +255,7 @@ func TestPlaceAvoidsSharedHosts(t *testing.T) {
 		})
 	}
 	for range 300 {
-		members, err := Place(servers, fs.Scheme{K: 8, M: 3}, r)
+		members, err := placeAmong(servers, fs.Scheme{K: 8, M: 3}, r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -277,7 +277,7 @@ func TestPlaceSkipsAndKeeps(t *testing.T) {
 		{Info: fs.ServerInfo{ID: 7, Domain: "g/0"}, Score: 1},
 	}
 	for range 200 {
-		got, err := Place(servers, fs.Scheme{K: 2, M: 1}, r, 3, 1)
+		got, err := placeAmong(servers, fs.Scheme{K: 2, M: 1}, r, 3, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -297,7 +297,7 @@ func TestPlaceFollowsScores(t *testing.T) {
 	first := 0
 	const n = 10000
 	for range n {
-		got, err := Place(servers, fs.Scheme{K: 1}, r)
+		got, err := placeAmong(servers, fs.Scheme{K: 1}, r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -323,22 +323,6 @@ func TestPolicyFor(t *testing.T) {
 	} {
 		if got := PolicyFor(c.servers, c.hosts); got != c.want {
 			t.Errorf("%d servers on %d hosts: %v, want %v", c.servers, c.hosts, got, c.want)
-		}
-	}
-}
-
-func TestPolicyOn(t *testing.T) {
-	for _, c := range []struct {
-		hosts []int
-		want  fs.Scheme
-	}{
-		{nil, fs.Scheme{K: 1}}, {[]int{6}, fs.Scheme{K: 4, M: 2}}, {[]int{5, 5, 5}, fs.Scheme{K: 4, M: 2}},
-		{[]int{1, 5, 5}, fs.Scheme{K: 2, M: 1}},
-		{[]int{3, 1}, fs.Scheme{K: 1, M: 1}}, {[]int{1, 1, 8, 8}, fs.Scheme{K: 4, M: 2}},
-		{[]int{3, 3, 3, 3}, fs.Scheme{K: 8, M: 3}},
-	} {
-		if got := PolicyOn(c.hosts); got != c.want {
-			t.Errorf("hosts with %v servers: %v, want %v", c.hosts, got, c.want)
 		}
 	}
 }
@@ -424,7 +408,7 @@ func TestFullnessEvensOut(t *testing.T) {
 				Info: fs.ServerInfo{ID: st.ID, Domain: fmt.Sprintf("h%d/d", i)}, Score: Score(st), Size: st.Capacity,
 			})
 		}
-		members, err := Place(cs, scheme, r)
+		members, err := placeAmong(cs, scheme, r)
 		if err != nil {
 			t.Fatalf("with %v: %v", disks, err)
 		}
@@ -474,4 +458,10 @@ func TestExplain(t *testing.T) {
 	if r, known := NewTracker(Options{}).Explain(time.Unix(1000, 0), 1); known || r.Terms.Score() != 0 {
 		t.Errorf("an unknown server: %+v", r)
 	}
+}
+
+// placeAmong places a group with regard to all failure domains.
+func placeAmong(servers []Candidate, scheme fs.Scheme, rng *rand.Rand, keep ...fs.ServerID) ([]fs.ServerID, error) {
+	usable := usable(servers, keep)
+	return place(usable, newDomains(usable), sampleOrder(weightsOf(usable), nil, rng), scheme, keep)
 }

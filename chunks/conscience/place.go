@@ -21,21 +21,6 @@ type Candidate struct {
 
 func (c *Candidate) weight() float64 { return c.Score * float64(max(c.Size, 1)) }
 
-// Place chooses the members of a new placement group: K + M distinct servers, by weighted sampling
-// without replacement. No failure domain at any level (zone, rack, host: the prefixes of
-// ServerInfo.Domain) gets more than M members. If a level has too few domains for that, the members
-// are spread over them as evenly as possible. If it has plenty, each domain gets fewer than M.
-//
-// keep lists members that stay, for example when a lost one is replaced. They count toward the
-// domain limits and are returned first, in order.
-//
-// Lost and draining servers, and those with score 0, are never chosen as new members. Place returns
-// KindUnavailable if too few servers remain.
-func Place(servers []Candidate, scheme fs.Scheme, rng *rand.Rand, keep ...fs.ServerID) ([]fs.ServerID, error) {
-	usable := usable(servers, keep)
-	return place(usable, newDomains(usable), sampleOrder(weightsOf(usable), nil, rng), scheme, keep)
-}
-
 func weightsOf(servers []Candidate) []float64 {
 	weights := make([]float64, len(servers))
 	for i := range servers {
@@ -44,8 +29,16 @@ func weightsOf(servers []Candidate) []float64 {
 	return weights
 }
 
-// place implements Place, given the usable servers, their failure domains and the order in which to
-// try them.
+// place chooses the members of a new placement group: K + M distinct servers, by weighted sampling
+// without replacement. No failure domain at any level (zone, rack, host: the prefixes of
+// ServerInfo.Domain) gets more than M members. If a level has too few domains for that, the members
+// are spread over them as evenly as possible. If it has plenty, each domain gets fewer than M.
+//
+// keep lists members that stay, for example when a lost one is replaced. They count toward the
+// domain limits and are returned first, in order.
+//
+// tree has the failure domains of the usable servers, and order says which server to try next. The
+// error is KindUnavailable if there are too few servers.
 func place(
 	usable []Candidate, tree *domains, order sampleHeap, scheme fs.Scheme, keep []fs.ServerID,
 ) ([]fs.ServerID, error) {

@@ -31,30 +31,6 @@ func PolicyFor(servers, hosts int) fs.Scheme {
 	return fs.Scheme{K: 1, M: 0}
 }
 
-// PolicyOn is like PolicyFor, but takes the number of usable servers on each host. A host with
-// fewer than M servers cannot hold as many members as the others.
-func PolicyOn(hosts []int) fs.Scheme {
-	servers := 0
-	for _, n := range hosts {
-		servers += n
-	}
-	for _, p := range policies {
-		if servers >= p.servers && (len(hosts) <= 1 || Room(hosts, int(p.scheme.M)) >= p.scheme.Shards()) {
-			return p.scheme
-		}
-	}
-	return fs.Scheme{K: 1, M: 0}
-}
-
-// Room returns how many members a group can have with at most limit per host. hosts lists the
-// number of servers on each host.
-func Room(hosts []int, limit int) (room int) {
-	for _, n := range hosts {
-		room += min(n, limit)
-	}
-	return room
-}
-
 // GroupsFor returns the minimum number of placement groups. That is about one per server, so that
 // member orders differ; with thousands of servers, each is in two groups on average. With fewer
 // groups, disks of different sizes could not get different shares. With more, more combinations of

@@ -198,17 +198,6 @@ func (c *Code) invalid(err error) error {
 	return fs.E("reconstruct stripe", fs.KindInvalid, "", err)
 }
 
-// Join copies the first len(dst) bytes of the stripe from its data shards to dst.
-func (c *Code) Join(dst []byte, shards [][]byte) error {
-	for _, s := range shards[:c.scheme.K] {
-		dst = dst[copy(dst, s):]
-		if len(dst) == 0 {
-			return nil
-		}
-	}
-	return fs.Errorf("join stripe", fs.KindInvalid, "", "shards are %d bytes short", len(dst))
-}
-
 // Piece is a part of a range of a stripe that lies in one data shard: the bytes
 // [Off, Off+Len) of shard Shard are the bytes [At, At+Len) of the range.
 type Piece struct {

@@ -73,9 +73,8 @@ func checkAllLosses(t *testing.T, c *Code, data []byte, shards [][]byte) {
 				t.Fatalf("%v lost %b: shard %d differs", c.scheme, lost, i)
 			}
 		}
-		got := make([]byte, len(data))
-		if err := c.Join(got, have); err != nil || !bytes.Equal(got, data) {
-			t.Fatalf("%v lost %b: stripe differs (%v)", c.scheme, lost, err)
+		if !bytes.HasPrefix(bytes.Join(have[:c.scheme.K], nil), data) {
+			t.Fatalf("%v lost %b: stripe differs", c.scheme, lost)
 		}
 	}
 }

@@ -158,12 +158,6 @@ func probeAll(ctx context.Context, addrs []string, match func(*nodeCert) bool) s
 	return ""
 }
 
-// Past is like Successor, but does not report whether the claim is verified.
-func Past(ctx context.Context, dir disk.FS, system fs.SystemID, addrs []string) (string, error) {
-	addr, _, err := Successor(ctx, dir, system, addrs)
-	return addr, err
-}
-
 // Successor returns the address of a node among addrs that claims to supersede the metadata in the
 // data directory dir, or "" if none does.
 //

@@ -405,7 +405,7 @@ func TestFencing(t *testing.T) {
 		t.Errorf("the newer node was fenced by %s", at)
 	default:
 	}
-	if at, err := Past(t.Context(), second.dir, system, []string{first.addr}); at != "" || err != nil {
+	if at, _, err := Successor(t.Context(), second.dir, system, []string{first.addr}); at != "" || err != nil {
 		t.Errorf("the newer node counts as superseded: %q, %v", at, err)
 	}
 	if err := use(t, first.Identity().Dial, second.addr); fs.KindOf(err) != fs.KindUnavailable {
@@ -422,7 +422,7 @@ func TestFencing(t *testing.T) {
 	if err := first.write(); err != nil {
 		t.Fatal(err)
 	}
-	if at, err := Past(t.Context(), first.dir, system, []string{"127.0.0.1:1", second.addr}); at != second.addr ||
+	if at, _, err := Successor(t.Context(), first.dir, system, []string{"127.0.0.1:1", second.addr}); at != second.addr ||
 		err != nil {
 		t.Errorf("superseded by %q, %v", at, err)
 	}
@@ -437,13 +437,13 @@ func TestFencing(t *testing.T) {
 	}
 
 	restored := startNode(t, t.TempDir(), false) // it has another authority
-	if at, err := Past(t.Context(), first.dir, system, []string{restored.addr}); at != "" || err != nil {
+	if at, _, err := Successor(t.Context(), first.dir, system, []string{restored.addr}); at != "" || err != nil {
 		t.Errorf("superseded by another file system: %q, %v", at, err)
 	}
 	if err := restored.IssueCertificate(system); err != nil {
 		t.Fatal(err)
 	}
-	if at, err := Past(t.Context(), first.dir, system, []string{restored.addr}); at != restored.addr || err != nil {
+	if at, _, err := Successor(t.Context(), first.dir, system, []string{restored.addr}); at != restored.addr || err != nil {
 		t.Errorf("superseded by %q, %v", at, err)
 	}
 	for of, want := range map[fs.SystemID]string{system: restored.addr, "another": ""} {

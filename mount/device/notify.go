@@ -16,12 +16,8 @@ import (
 // An invalidation fails only if the kernel has nothing to invalidate or the mount is gone, so most
 // of these methods ignore errors.
 
-// DropAttr invalidates an inode's attributes. It waits for no kernel lock, so a handler may call
-// it.
-func (c *Conn) DropAttr(ino fs.Ino) { _ = c.InvalidateAttr(ino) }
-
-// InvalidateAttr is like DropAttr, but returns the kernel's error: ENOENT if it does not have the
-// inode.
+// InvalidateAttr invalidates an inode's attributes. It waits for no kernel lock, so a handler may
+// call it. It returns the kernel's error: ENOENT if the kernel does not have the inode.
 func (c *Conn) InvalidateAttr(ino fs.Ino) error {
 	return notify(c, gofuse.NOTIFY_INVAL_INODE, gofuse.NotifyInvalInodeOut{Ino: uint64(ino), Off: -1}, nil)
 }
@@ -35,14 +31,9 @@ func (c *Conn) DropPages(ino fs.Ino) {
 // and below it (d_invalidate in fs/dcache.c). It waits for requests that hold the directory's lock.
 func (c *Conn) DropName(dir fs.Ino, name string) { c.notifyBlocking(nameNotification(dir, name, 0)) }
 
-// ExpireName ends a dentry's TTL, so that the kernel looks the name up again at its next use. It
-// waits as DropName does. A kernel that does not offer CAP_HAS_EXPIRE_ONLY may treat it as
-// DropName.
-func (c *Conn) ExpireName(dir fs.Ino, name string) {
-	c.notifyBlocking(nameNotification(dir, name, gofuse.EXPIRE_ONLY))
-}
-
-// ExpireNames is ExpireName for many names, with few round trips to a keeper.
+// ExpireNames ends the TTL of dentries, so that the kernel looks each name up again at its next use.
+// It waits as DropName does, and makes few round trips to a keeper. A kernel that does not offer
+// CAP_HAS_EXPIRE_ONLY may treat it as DropName.
 func (c *Conn) ExpireNames(names iter.Seq2[fs.Ino, string]) {
 	const batchSize = keeper.MaxNotify / (2*replyHeader + fs.MaxName + 1)
 	var batch [][]byte
