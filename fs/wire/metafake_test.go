@@ -378,3 +378,11 @@ func memoryMeta(t testing.TB, svc fs.MetaService) (*Memory, *MetaClient, fs.Meta
 	}
 	return m, c, s
 }
+
+func (m *fakeMeta) Walk(context.Context, *fs.WalkRequest) (fs.Walk, error) {
+	return fs.Walk{}, fs.KindUnsupported
+}
+
+func (m *fakeMeta) Keys(context.Context, *fs.KeysRequest) (fs.Keys, error) {
+	return fs.Keys{}, fs.KindUnsupported
+}
