@@ -113,7 +113,7 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/seen", [
 		}
 		return err
 	})
-	if out := c.ok("trigger", "list"); !strings.Contains(out, "count") {
+	if out := c.ok("function", "list"); !strings.Contains(out, "count") {
 		t.Errorf("functions as another node lists them:\n%s", out)
 	}
 
@@ -226,7 +226,7 @@ func TestFarNode(t *testing.T) {
 	m := a.mountAt(at, "--token", strings.TrimSpace(a.ok("token")), "--state", t.TempDir())
 	m.expect("g", "x")
 	m.stop()
-	a.ok("trigger", "list")
+	a.ok("function", "list")
 	a.ok("node", "far", "--undo", at)
 	parts(admin.MetaCopy, admin.MetaLeads)
 	a.stop()
@@ -264,7 +264,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		}
 	}
 	a.eventually("the function is live", func() error {
-		if out, stderr, _ := b.run("trigger", "list"); !strings.Contains(out, " live ") {
+		if out, stderr, _ := b.run("function", "list"); !strings.Contains(out, " live ") {
 			return errors.New(out + stderr)
 		}
 		return nil

@@ -131,7 +131,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 				return fmt.Errorf("%+v", o)
 			}
 		}
-		if out := first.ok("trigger", "list"); !strings.Contains(out, " live ") {
+		if out := first.ok("function", "list"); !strings.Contains(out, " live ") {
 			return errors.New(out)
 		}
 		return nil
@@ -278,7 +278,7 @@ func (s *clusterSoak) check(injected int) {
 	}
 	first := s.nodes[0]
 	first.eventually("functions have nothing left to do", func() error {
-		if out := first.ok("trigger", "waiting"); !strings.Contains(out, "No") {
+		if out := first.ok("function", "waiting"); !strings.Contains(out, "No") {
 			return errors.New(out)
 		}
 		return nil

@@ -15,9 +15,9 @@ func TestListAddRemove(t *testing.T) {
 	key := n.path("home/key")
 	for _, c := range []struct{ add, list, remove, listed string }{
 		{"secret add s1 --file " + key, "secret list", "secret remove s1", "s1"},
-		{"secret set s2 --file " + key, "secret list", "secret rm s2", "s2"},
+		{"secret set s2 --file " + key, "secret list", "secret remove s2", "s2"},
 		{"snapshot add s3", "snapshot list", "snapshot remove s3", "s3"},
-		{"snapshot create s4", "snapshot list", "snapshot delete s4", "s4"},
+		{"snapshot add s4", "snapshot list", "snapshot remove s4", "s4"},
 		{"quota add /home 5GiB", "quota list", "quota remove /home", "5.0 GiB"},
 		{"quota add /home --files 777", "quota list /home --json", "quota remove /home", "777"},
 		{"quota /home 6GiB", "quota", "quota /home --remove", "6.0 GiB"},

@@ -102,7 +102,7 @@ func TestScreenshots(t *testing.T) {
 		}
 	}
 	work(0, 12)
-	n.ok("snapshot", "create", "before-the-import")
+	n.ok("snapshot", "add", "before-the-import")
 	letter, err := os.ReadFile("../../../triggers/examples/textract/testdata/letter.pdf")
 	if err != nil {
 		t.Fatal(err)
@@ -111,7 +111,7 @@ func TestScreenshots(t *testing.T) {
 	n.write("photos/IMG_2041.jpg", landscape(t, 30, 900))
 	n.ok("quota", "/photos", "10MiB")
 	giveFunction(n, os.Getuid(), "--bucket", "home", "--bucket", "photos")
-	n.ok("trigger", "disable", "checked")
+	n.ok("function", "disable", "checked")
 	b.shootAll("busy", "overview", "/", "flow", "/flow", "files", "/files/photos", "file", "/files/photos/IMG_2041.jpg",
 		"result", "/files/outbox/orders-1.json", "functions", "/functions", "function", "/functions/thumbnail",
 		"source", "/functions/thumbnail/source", "library", "/library", "sample", "/library/transcode",
@@ -119,7 +119,7 @@ func TestScreenshots(t *testing.T) {
 	b.click("#nodes a", "")
 	b.shoot("busy-node")
 
-	n.ok("trigger", "rm", "checked")
+	n.ok("function", "remove", "checked")
 	b.look("light", 1200, 1.5)
 	b.open("/flow")
 	work(12, 13)
@@ -130,7 +130,7 @@ func TestScreenshots(t *testing.T) {
 	n.deploy("checked", checked)
 	n.write("home/in/report.pdf", "")
 	n.write("triggers/csv2json.go", "package csv2json\n\nfunc Handle(\n")
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	b.open("/functions/checked/edit")
 	b.fill("#text", strings.Replace(checked, "e.Name", "e.Nome", 1))
 	b.click("#save", "")

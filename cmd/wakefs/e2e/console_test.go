@@ -45,7 +45,7 @@ func giveFunction(n *testNode, uid int, flags ...string) (key admin.NewS3Key) {
 	if err := os.Rename(n.path("checked.go"), n.path("triggers/checked.go")); err != nil {
 		n.t.Fatal(err)
 	}
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	out := n.ok(append([]string{"s3", "key", "add", "ada", "--json", "--user", fmt.Sprint(uid)}, flags...)...)
 	if err := json.Unmarshal([]byte(out), &key); err != nil {
 		n.t.Fatal(err)
@@ -62,7 +62,7 @@ func TestConsole(t *testing.T) {
 		t.Errorf("a log must say how to get a link, and have none:\n%s", log)
 	}
 	n.ok("history", "on", "--min-age", "0s")
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	b := newBrowser(t)
 	b.logIn(n)
 	for _, part := range []func(*testNode, *browser){
@@ -177,8 +177,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	for _, name := range []string{"a.svg", "b.png", markup + ".html"} {
 		n.write("odd/"+markup+"/"+name, script+markup)
 	}
-	n.ok("snapshot", "create", markup)
-	n.ok("trigger", "wait", "echo")
+	n.ok("snapshot", "add", markup)
+	n.ok("function", "wait", "echo")
 	clean := func(text string) {
 		n.t.Helper()
 		b.see("main, dialog", text)

@@ -71,7 +71,7 @@ func Handle(*wake.Context, wake.Event) error { return nil }
 	if out := n.ok("cp", "-r", src+"/.", n.path("in")); !strings.HasPrefix(out, "0 files") {
 		t.Errorf("a second copy: %s", out)
 	}
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	if saw := n.triggers()["see"].Done; int(saw) != files {
 		t.Errorf("the function saw %d of %d files", saw, files)
 	}

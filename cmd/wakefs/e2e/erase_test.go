@@ -59,7 +59,7 @@ func TestEraseSecret(t *testing.T) {
 				}
 			}
 			n.ok("cp", n.dir+"/key", n.dir+"/other", "wakefs:/app/")
-			n.ok("snapshot", "create", "s")
+			n.ok("snapshot", "add", "s")
 			n.stop() // it copies the metadata to its disks
 			n.start()
 			before := strings.Join(filesWith(t, secret, nodes), "\n")
@@ -70,7 +70,7 @@ func TestEraseSecret(t *testing.T) {
 			}
 
 			n.prints("cd app; rm small large key; dd if=/dev/zero of=edited bs=24 count=1 conv=notrunc,fsync status=none", "")
-			n.ok("history", "forget", "/app")
+			n.ok("history", "remove", "/app")
 			if r := jsonOf[admin.Erased](n, "history", "erase"); r.Nodes != len(nodes) || r.Stripes == 0 {
 				t.Errorf("%+v", r)
 			}

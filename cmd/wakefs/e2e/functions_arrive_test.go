@@ -40,13 +40,13 @@ func TestArrivals(t *testing.T) {
 	}
 	expect := func(want string) {
 		t.Helper()
-		n.ok("trigger", "wait")
+		n.ok("function", "wait")
 		if b, err := os.ReadFile(n.path("out")); err != nil || string(b) != want {
 			t.Fatalf("the function has seen %q, %v; want %q", b, err, want)
 		}
 	}
 	n.write("triggers/collect.go", collectScript)
-	if out := n.ok("trigger", "list"); !strings.Contains(out, "collect") {
+	if out := n.ok("function", "list"); !strings.Contains(out, "collect") {
 		t.Errorf("a function that was just saved is not listed:\n%s", out)
 	}
 	n.write("in/a", "1 ")
@@ -64,7 +64,7 @@ func TestArrivals(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, errs, code := n.run("trigger", "wait", "--timeout", "2s"); code != exitFailed ||
+	if _, errs, code := n.run("function", "wait", "--timeout", "2s"); code != exitFailed ||
 		!strings.Contains(errs, `"/in/loop" is being closed for collect`) {
 		t.Errorf("waiting for a file that is still written: exit %d, %s", code, errs)
 	}
@@ -73,17 +73,17 @@ func TestArrivals(t *testing.T) {
 	}
 	expect("<a>1 <loop>xxx")
 
-	n.ok("trigger", "disable", "collect")
+	n.ok("function", "disable", "collect")
 	n.write("in/back", "taken back")
 	if err := os.Remove(n.path("in/back")); err != nil {
 		t.Fatal(err)
 	}
-	n.ok("trigger", "enable", "collect")
+	n.ok("function", "enable", "collect")
 	expect("<a>1 <loop>xxx")
-	if out := n.ok("trigger", "dead"); strings.Contains(out, "collect") {
+	if out := n.ok("function", "dead"); strings.Contains(out, "collect") {
 		t.Errorf("a file that was taken back left a dead letter:\n%s", out)
 	}
-	if out := n.ok("trigger", "logs", "collect"); strings.Count(out, "the file is gone") != 1 {
+	if out := n.ok("function", "logs", "collect"); strings.Count(out, "the file is gone") != 1 {
 		t.Errorf("the log does not say once that the file is gone:\n%s", out)
 	}
 	n.stop()
@@ -115,7 +115,7 @@ func TestMovedFolder(t *testing.T) {
 	}
 	n.kill()
 	n.start()
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	b, err := os.ReadFile(n.path("out"))
 	if err != nil {
 		t.Fatal(err)
@@ -153,9 +153,9 @@ func Handle(c *wake.Context, e wake.Event) error {
 			t.Fatal(err)
 		}
 	}
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	n.write("in/a", "two")
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	for _, copied := range []string{"copy/a", "copy/b", "calm/a", "calm/b"} {
 		n.expect(copied, "two")
 	}
@@ -194,9 +194,9 @@ func Handle(c *wake.Context, e wake.Event) error {
 		}
 		time.Sleep(3 * time.Millisecond)
 	}
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	if f := n.triggers()["sum"]; f.Dead > 0 || f.Done != 200 {
-		t.Errorf("%d are done, %d are dead letters:\n%s", f.Done, f.Dead, n.ok("trigger", "dead"))
+		t.Errorf("%d are done, %d are dead letters:\n%s", f.Done, f.Dead, n.ok("function", "dead"))
 	}
 	n.stop()
 }
@@ -216,7 +216,7 @@ func TestArriveInTemporaryFolder(t *testing.T) {
 	}
 	n.expect("outbox/a.txt", "A")
 	n.expect("outbox/b.txt", "B")
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	if f := n.triggers()["upper"]; f.Queued != 2 {
 		t.Errorf("%d events, want those of two files", f.Queued)
 	}

@@ -398,7 +398,7 @@ func (c *campaign) checkUndoneStates() {
 func (c *campaign) undo() {
 	t := c.n.t
 	for name := range c.n.triggers() {
-		c.n.ok("trigger", "disable", name)
+		c.n.ok("function", "disable", name)
 	}
 	t.Log(c.n.ok("undo", "/", "--since", "240h", "--calls"))
 	if got := fmt.Sprint(c.names()); got != "[in oncall triggers]" {

@@ -25,24 +25,24 @@ func TestTriggerTest(t *testing.T) {
 		os.WriteFile(sample, []byte("abc"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	out, stderr, code := runWakefs(t, "trigger", "test", script, "--file", sample)
+	out, stderr, code := runWakefs(t, "function", "test", script, "--file", sample)
 	if code != 0 || !strings.Contains(out, "/outbox/x.txt (3 bytes)") || !strings.Contains(out, "ABC") ||
 		!strings.Contains(out, "got x.txt") {
 		t.Errorf("exit %d\n%s%s", code, out, stderr)
 	}
-	out, stderr, code = runWakefs(t, "trigger", "test", script, "--file", sample, "--as", "/nomatch/f")
+	out, stderr, code = runWakefs(t, "function", "test", script, "--file", sample, "--as", "/nomatch/f")
 	if want := "warning: arrive \"/nomatch/f\" would not wake upper, which wakes for: arrive /inbox/**/*.txt\n"; code != 0 ||
 		stderr != want || !strings.Contains(out, "wrote /outbox/f") {
 		t.Errorf("at a path that wakes nothing: exit %d\n%s%s", code, out, stderr)
 	}
-	_, stderr, _ = runWakefs(t, "trigger", "test", script, "--file", script)
+	_, stderr, _ = runWakefs(t, "function", "test", script, "--file", script)
 	if stderr != "" {
 		t.Errorf("a sample with another name: %s", stderr)
 	}
 	if err := os.WriteFile(script, []byte(strings.Replace(upperScript, "\"strings\"", "\"syscall\"", 1)), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	_, stderr, code = runWakefs(t, "trigger", "test", script, "--file", sample)
+	_, stderr, code = runWakefs(t, "function", "test", script, "--file", sample)
 	if code == 0 ||
 		!strings.Contains(stderr, "upper.go:5:2") {
 		t.Errorf("a script that imports syscall: exit %d, %s", code, stderr)
@@ -55,7 +55,7 @@ func TestLogsFollow(t *testing.T) {
 	detectRaces(t)
 	n := startNode(t)
 	n.deploy("upper", upperScript)
-	cmd := wakefsCommand(t.Context(), "trigger", "logs", "-f", "--json", "upper", "--data", n.data)
+	cmd := wakefsCommand(t.Context(), "function", "logs", "-f", "--json", "upper", "--data", n.data)
 	out := &logBuffer{}
 	cmd.Stdout = out
 	if err := cmd.Start(); err != nil {
@@ -83,12 +83,12 @@ func TestLogsFollow(t *testing.T) {
 	} {
 		out := n.ok(append([]string{"function", "logs"}, strings.Fields(flags)...)...)
 		if !strings.Contains(out, want) || want == "" && out != "" || strings.Contains(out, "deployed") {
-			t.Errorf("trigger logs %s:\n%s", flags, out)
+			t.Errorf("function logs %s:\n%s", flags, out)
 		}
 	}
 	for _, flag := range []string{"--since=yesterday", "--grep=("} {
-		if _, stderr, code := n.run("trigger", "logs", flag); code != exitUsage {
-			t.Errorf("trigger logs %s: exit %d, %s", flag, code, stderr)
+		if _, stderr, code := n.run("function", "logs", flag); code != exitUsage {
+			t.Errorf("function logs %s: exit %d, %s", flag, code, stderr)
 		}
 	}
 	watchStatus(t, n)
@@ -164,8 +164,8 @@ func TestRunOver(t *testing.T) {
 	}
 	n.write("old/0/no.csv", "x")
 	n.deploy("upper", strings.ReplaceAll(upperScript, "/outbox/", "/out/"))
-	n.ok("trigger", "pause", "upper")
-	dry := n.ok("trigger", "run", "upper", "--over", "/old/**/*.txt", "--dry-run")
+	n.ok("function", "disable", "upper")
+	dry := n.ok("function", "run", "upper", "--over", "/old/**/*.txt", "--dry-run")
 	if !strings.Contains(dry, "/old/0/0.txt\n") || strings.Contains(dry, "no.csv") ||
 		!strings.Contains(dry, "300 files; nothing was queued") {
 		t.Errorf("dry run: %s", dry)
@@ -178,7 +178,7 @@ func TestRunOver(t *testing.T) {
 		t.Errorf("a run outside the rule: %s", stderr)
 	}
 	// A dry run shows the effects and commits nothing.
-	if out := n.ok("trigger", "run", "upper", "--over", "/old/0/{1,2}.txt", "--dry-run", "--effects"); !strings.Contains(out,
+	if out := n.ok("function", "run", "upper", "--over", "/old/0/{1,2}.txt", "--dry-run", "--effects"); !strings.Contains(out,
 		"/old/0/1.txt  done") ||
 		!strings.Contains(out, "    got 2.txt\n    create out\n    create 2.txt\n    write 1 bytes\n") {
 		t.Errorf("effects of a dry run: %s", out)
@@ -186,7 +186,7 @@ func TestRunOver(t *testing.T) {
 	if _, err := os.Stat(n.path("out")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a dry run has effects: %v", err)
 	}
-	if _, stderr, code := n.run("trigger", "run", "upper", "--over", "/**", "--effects"); code != exitUsage {
+	if _, stderr, code := n.run("function", "run", "upper", "--over", "/**", "--effects"); code != exitUsage {
 		t.Errorf("effects for good: exit %d, %s", code, stderr)
 	}
 	run := func(flags ...string) (r admin.RunReport) {
@@ -221,15 +221,15 @@ func TestRunOver(t *testing.T) {
 	if r := run("/old/**/*.txt", "--since", version[:10]); r.Matched != folders*files+1 || r.Waiting != folders*files {
 		t.Errorf("since the version, for which all others wait: %+v", r)
 	}
-	if _, stderr, code := n.run("trigger", "run", "upper", "--over", "/old/*", "--since", "0123abcd"); code != exitFailed ||
+	if _, stderr, code := n.run("function", "run", "upper", "--over", "/old/*", "--since", "0123abcd"); code != exitFailed ||
 		!strings.Contains(stderr, "function history upper") {
 		t.Errorf("since a version that is not: exit %d, %s", code, stderr)
 	}
-	if _, stderr, code := n.run("trigger", "run", "upper", "--over", "/old/*", "--since", "yesterday"); code != exitUsage ||
+	if _, stderr, code := n.run("function", "run", "upper", "--over", "/old/*", "--since", "yesterday"); code != exitUsage ||
 		!strings.Contains(stderr, "an age (24h) or a version") {
 		t.Errorf("since yesterday: exit %d, %s", code, stderr)
 	}
-	n.ok("trigger", "resume", "upper")
+	n.ok("function", "enable", "upper")
 	n.eventually("all have run", func() error {
 		if r := n.triggers()["upper"]; r.Done != folders*files+1 || r.Backlog != 0 {
 			return fmt.Errorf("%+v", r)
@@ -237,11 +237,11 @@ func TestRunOver(t *testing.T) {
 		return nil
 	})
 	n.expect("out/7.txt", "X")
-	if _, stderr, code := n.run("trigger", "run", "nobody", "--over", "/**"); code != exitFailed ||
+	if _, stderr, code := n.run("function", "run", "nobody", "--over", "/**"); code != exitFailed ||
 		!strings.Contains(stderr, "function list") {
 		t.Errorf("an unknown function: exit %d, %s", code, stderr)
 	}
-	if _, stderr, code := n.run("trigger", "run", "upper"); code != exitUsage || !strings.Contains(stderr, "--over") {
+	if _, stderr, code := n.run("function", "run", "upper"); code != exitUsage || !strings.Contains(stderr, "--over") {
 		t.Errorf("without --over: exit %d, %s", code, stderr)
 	}
 	n.stop()
@@ -261,25 +261,25 @@ func TestHostPathHint(t *testing.T) {
 	glob := n.path("old") + "/*.txt"
 	want := glob + " is a host path below the mount point " + n.mnt +
 		"; write /old/*.txt, from the root of the file system\n"
-	if out := n.ok("trigger", "list"); !strings.HasSuffix(out, "\nupper: "+want) {
-		t.Errorf("trigger list:\n%s", out)
+	if out := n.ok("function", "list"); !strings.HasSuffix(out, "\nupper: "+want) {
+		t.Errorf("function list:\n%s", out)
 	}
-	if out := n.ok("trigger", "show", "upper"); !strings.Contains(out, "\n"+want) {
-		t.Errorf("trigger show:\n%s", out)
+	if out := n.ok("function", "show", "upper"); !strings.Contains(out, "\n"+want) {
+		t.Errorf("function show:\n%s", out)
 	}
-	out, stderr, code := n.run("trigger", "run", "upper", "--over", glob)
+	out, stderr, code := n.run("function", "run", "upper", "--over", glob)
 	if stderr != "warning: "+want || code != 0 || !strings.HasPrefix(out, "0 files queued") {
-		t.Errorf("trigger run: exit %d, %s%s", code, out, stderr)
+		t.Errorf("function run: exit %d, %s%s", code, out, stderr)
 	}
-	if _, stderr, _ := n.run("trigger", "run", "upper", "--over", "/none/*"); stderr != "" {
-		t.Errorf("trigger run over nothing: %s", stderr)
+	if _, stderr, _ := n.run("function", "run", "upper", "--over", "/none/*"); stderr != "" {
+		t.Errorf("function run over nothing: %s", stderr)
 	}
-	if _, stderr, _ := runWakefs(t, "trigger", "test", n.path("triggers/upper.go"), "--file",
+	if _, stderr, _ := runWakefs(t, "function", "test", n.path("triggers/upper.go"), "--file",
 		n.path("old/a.txt")); !strings.Contains(stderr, "write /old/a.txt, ") {
-		t.Errorf("trigger test: %s", stderr)
+		t.Errorf("function test: %s", stderr)
 	}
 	n.write(n.path("old")[1:]+"/b.txt", "x") // a copy of the whole machine
-	if out := n.ok("trigger", "list"); strings.Contains(out, "path of this machine") {
+	if out := n.ok("function", "list"); strings.Contains(out, "path of this machine") {
 		t.Errorf("although there is such a folder:\n%s", out)
 	}
 	n.stop()
@@ -290,29 +290,29 @@ func TestTriggerDiff(t *testing.T) {
 	n := startNode(t)
 	n.deploy("upper", upperScript)
 	first := n.triggers()["upper"].Version
-	if _, stderr, code := n.run("trigger", "diff", "upper"); code != exitFailed ||
+	if _, stderr, code := n.run("function", "diff", "upper"); code != exitFailed ||
 		!strings.Contains(stderr, "no other version") {
 		t.Errorf("with one version: exit %d, %s", code, stderr)
 	}
 	n.deploy("upper", strings.Replace(upperScript, "ToUpper", "ToTitle", 1))
 	n.deploy("upper", strings.Replace(upperScript, "ToUpper", "ToLower", 1))
-	if out := n.ok("trigger", "diff", "upper"); !strings.Contains(out,
+	if out := n.ok("function", "diff", "upper"); !strings.Contains(out,
 		"\n-\treturn c.WriteFile(\"/outbox/\"+e.Name, []byte(strings.ToTitle(string(b))))\n+\treturn c.WriteFile(\"/outbox/\"+e.Name, []byte(strings.ToLower") {
 		t.Errorf("against the version before:\n%s", out)
 	}
-	if out := n.ok("trigger", "diff", "upper", first[:8]); !strings.Contains(out, "--- upper.go@"+first[:10]) ||
+	if out := n.ok("function", "diff", "upper", first[:8]); !strings.Contains(out, "--- upper.go@"+first[:10]) ||
 		!strings.Contains(out, "ToUpper") {
 		t.Errorf("against the first version:\n%s", out)
 	}
 	// Completion, and the suggestion for a typo.
-	if out, stderr, _ := runWakefs(t, "__complete", "--data", n.data, "trigger", "diff", ""); out != "upper\n:4\n" {
+	if out, stderr, _ := runWakefs(t, "__complete", "--data", n.data, "function", "diff", ""); out != "upper\n:4\n" {
 		t.Errorf("functions to complete: %q %s", out, stderr)
 	}
-	if out, stderr, _ := runWakefs(t, "__complete", "--data", n.data, "trigger", "diff", "upper", ""); !strings.Contains(out,
+	if out, stderr, _ := runWakefs(t, "__complete", "--data", n.data, "function", "diff", "upper", ""); !strings.Contains(out,
 		first[:10]+"\tdeployed") || strings.Count(out, "\n") != 3 {
 		t.Errorf("versions to complete: %q %s", out, stderr)
 	}
-	if _, stderr, code := n.run("trigger", "show", "uper"); code != exitFailed ||
+	if _, stderr, code := n.run("function", "show", "uper"); code != exitFailed ||
 		!strings.Contains(stderr, "did you mean upper?") {
 		t.Errorf("a slip: exit %d, %s", code, stderr)
 	}
@@ -326,10 +326,10 @@ func TestTriggerRemove(t *testing.T) {
 	n.deploy("upper", upperScript)
 	n.write("inbox/a.txt", "x")
 	n.expect("outbox/a.txt", "X")
-	if out := n.ok("trigger", "show", "upper"); !strings.Contains(out, "calls/s in the last minute; the last 1: p50 ") {
+	if out := n.ok("function", "show", "upper"); !strings.Contains(out, "calls/s in the last minute; the last 1: p50 ") {
 		t.Errorf("no pace is shown:\n%s", out)
 	}
-	n.ok("trigger", "pause", "upper")
+	n.ok("function", "disable", "upper")
 	n.write("inbox/b.txt", "x")
 	if r := n.triggers()["upper"]; r.Backlog != 1 {
 		t.Errorf("an event while paused: %+v", r)
@@ -339,16 +339,16 @@ func TestTriggerRemove(t *testing.T) {
 		out := n.ok(append([]string{"function", "waiting", "-n", "1"}, which...)...)
 		if !strings.Contains(out, "upper  arrive \"/inbox/b.txt\"  ") || strings.Contains(out, "c.txt") ||
 			!strings.HasSuffix(out, "and 1 more\n") {
-			t.Errorf("trigger waiting %v:\n%s", which, out)
+			t.Errorf("function waiting %v:\n%s", which, out)
 		}
 	}
-	if out := n.ok("trigger", "waiting", "--json"); !strings.Contains(out, `"total": 2`) ||
+	if out := n.ok("function", "waiting", "--json"); !strings.Contains(out, `"total": 2`) ||
 		!strings.Contains(out, "/inbox/c.txt") {
-		t.Errorf("trigger waiting --json:\n%s", out)
+		t.Errorf("function waiting --json:\n%s", out)
 	}
-	if _, stderr, code := n.run("trigger", "waiting", "nobody"); code == 0 ||
+	if _, stderr, code := n.run("function", "waiting", "nobody"); code == 0 ||
 		!strings.Contains(stderr, "wakefs function list") {
-		t.Errorf("trigger waiting nobody: exit %d, %s", code, stderr)
+		t.Errorf("function waiting nobody: exit %d, %s", code, stderr)
 	}
 	// Drop them one by one. More than one batch of drops follows.
 	for _, q := range []struct {
@@ -365,27 +365,27 @@ func TestTriggerRemove(t *testing.T) {
 	} {
 		if out, stderr, code := n.run(append([]string{"function", "drop"}, q.args...)...); code != q.code ||
 			!strings.Contains(out+stderr, q.want) {
-			t.Errorf("trigger drop %v: exit %d, %s%s", q.args, code, out, stderr)
+			t.Errorf("function drop %v: exit %d, %s%s", q.args, code, out, stderr)
 		}
 	}
 	const many = 2500
 	for i := range many {
 		n.write(fmt.Sprintf("inbox/%d.txt", i), "x")
 	}
-	if out := n.ok("trigger", "drop", "upper", "--waiting"); out != fmt.Sprintf("%d discarded\n", many) {
+	if out := n.ok("function", "drop", "upper", "--waiting"); out != fmt.Sprintf("%d discarded\n", many) {
 		t.Errorf("dropping many: %s", out)
 	}
-	n.ok("trigger", "resume", "upper")
+	n.ok("function", "enable", "upper")
 	n.write("inbox/after.txt", "x")
 	n.expect("outbox/after.txt", "X") // and no dropped event runs
 	if list, err := os.ReadDir(n.path("outbox")); err != nil || len(list) != 2 {
 		t.Errorf("in the outbox: %v, %v", list, err)
 	}
-	n.ok("trigger", "pause", "upper")
+	n.ok("function", "disable", "upper")
 	for i := range many {
 		n.write(fmt.Sprintf("inbox/%d.txt", i), "y")
 	}
-	n.ok("trigger", "rm", "upper")
+	n.ok("function", "remove", "upper")
 	if _, ok := n.triggers()["upper"]; ok {
 		t.Error("it is still registered")
 	}
@@ -398,7 +398,7 @@ func TestTriggerRemove(t *testing.T) {
 		}
 		return nil
 	})
-	if _, stderr, code := n.run("trigger", "rm", "upper"); code != exitFailed || !strings.Contains(stderr, "function list") {
+	if _, stderr, code := n.run("function", "remove", "upper"); code != exitFailed || !strings.Contains(stderr, "function list") {
 		t.Errorf("once more: exit %d, %s", code, stderr)
 	}
 	n.deploy("upper", upperScript) // it may come back
@@ -415,7 +415,7 @@ func TestTriggerRemove(t *testing.T) {
 func TestTriggerNew(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
-	out, stderr, code := runWakefs(t, "trigger", "new", "measure")
+	out, stderr, code := runWakefs(t, "function", "new", "measure")
 	if code != 0 || !strings.Contains(out, "function test measure.go") ||
 		!strings.Contains(out, "test it:     go mod init measure && go mod edit -replace github.com/wakefs/wakefs=") ||
 		!strings.Contains(out, " && go mod tidy && go test") {
@@ -424,23 +424,23 @@ func TestTriggerNew(t *testing.T) {
 	if err := os.WriteFile("go.mod", []byte("module glue\n\nrequire github.com/wakefs/wakefs v0.1.0\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if out, _, _ := runWakefs(t, "trigger", "new", "second"); !strings.Contains(out,
+	if out, _, _ := runWakefs(t, "function", "new", "second"); !strings.Contains(out,
 		"test it:     mkdir second && mv second.go second_test.go second && cd second && go test\n") {
 		t.Errorf("the second in a module: %s", out)
 	}
 	if err := os.WriteFile("sample", []byte("12345"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	out, stderr, code = runWakefs(t, "trigger", "test", "measure.go", "--file", "sample")
+	out, stderr, code = runWakefs(t, "function", "test", "measure.go", "--file", "sample")
 	if code != 0 || !strings.Contains(out, "wrote /inbox/sample.length (2 bytes)\n  5") {
 		t.Errorf("the scaffold does: exit %d, %s%s", code, out, stderr)
 	}
-	_, stderr, code = runWakefs(t, "trigger", "new", "measure")
+	_, stderr, code = runWakefs(t, "function", "new", "measure")
 	if code != exitFailed ||
 		!strings.Contains(stderr, "already exists") {
 		t.Errorf("once more: exit %d, %s", code, stderr)
 	}
-	_, stderr, code = runWakefs(t, "trigger", "new", "x", "--like", "nothing")
+	_, stderr, code = runWakefs(t, "function", "new", "x", "--like", "nothing")
 	if code != exitUsage ||
 		!strings.Contains(stderr, "csv2json") {
 		t.Errorf("like nothing: exit %d, %s", code, stderr)
@@ -454,7 +454,7 @@ func TestTriggerTestEvery(t *testing.T) {
 	if err := os.WriteFile(file, []byte(src), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if out, stderr, code := runWakefs(t, "trigger", "test", file); code != 0 ||
+	if out, stderr, code := runWakefs(t, "function", "test", file); code != 0 ||
 		!strings.Contains(out, "wrote /report (5 bytes)\n  every") {
 		t.Errorf("exit %d: %s%s", code, out, stderr)
 	}
@@ -470,34 +470,34 @@ func TestRollback(t *testing.T) {
 		saved = append(saved, n.triggers()["upper"].Version)
 	}
 	for _, want := range []string{saved[1], saved[0]} {
-		n.ok("trigger", "rollback", "upper")
+		n.ok("function", "rollback", "upper")
 		if got := n.triggers()["upper"].Version; got != want {
 			t.Errorf("rolled back to %.8s, want %.8s of %.8s", got, want, saved)
 		}
 	}
-	if _, stderr, code := n.run("trigger", "rollback", "upper"); code != exitFailed ||
+	if _, stderr, code := n.run("function", "rollback", "upper"); code != exitFailed ||
 		!strings.Contains(stderr, "version before "+saved[0][:10]+" of upper: not found: ") {
 		t.Errorf("behind the oldest: exit %d, %s", code, stderr)
 	}
-	if _, stderr, code := n.run("trigger", "rollback", "upper", "zzz"); code != exitFailed ||
+	if _, stderr, code := n.run("function", "rollback", "upper", "zzz"); code != exitFailed ||
 		!strings.Contains(stderr, "version zzz of upper: not found: `wakefs function history upper`") {
 		t.Errorf("to no version: exit %d, %s", code, stderr)
 	}
-	out := n.ok("trigger", "history", "upper")
+	out := n.ok("function", "history", "upper")
 	if at := []int{
 		strings.Index(out, saved[2][:10]), strings.Index(out, saved[1][:10]), strings.Index(out, saved[0][:10]),
 	}; at[0] < 0 || !slices.IsSorted(at) || !strings.HasSuffix(out, "live\n") {
 		t.Errorf("the history is not in the order of the saves %.10s:\n%s", saved, out)
 	}
-	n.ok("trigger", "rollback", "upper", saved[2][:8])
-	n.ok("trigger", "rollback", "upper", "--previous-save")
+	n.ok("function", "rollback", "upper", saved[2][:8])
+	n.ok("function", "rollback", "upper", "--previous-save")
 	if got := n.triggers()["upper"].Version; got != saved[1] {
 		t.Errorf("after a named one it is %.8s, want %.8s", got, saved[1])
 	}
 	// What is saved once more is the newest.
 	n.deploy("upper", strings.Replace(upperScript, "ToUpper", "ToTitle", 1))
 	n.deploy("upper", upperScript)
-	n.ok("trigger", "rollback", "upper")
+	n.ok("function", "rollback", "upper")
 	if got := n.triggers()["upper"].Version; got != saved[2] {
 		t.Errorf("before what was saved once more it is %.8s, want %.8s", got, saved[2])
 	}
@@ -514,23 +514,23 @@ func TestRunSinceVersion(t *testing.T) {
 	good := n.triggers()["upper"].Version
 	n.write("inbox/good.txt", "x")
 	n.expect("outbox/good.txt", "X")
-	n.ok("trigger", "disable", "upper")
+	n.ok("function", "disable", "upper")
 	n.write("inbox/waited.txt", "x")
 	n.deploy("upper", strings.Replace(upperScript, "ToUpper(", "ToLower(\"bad\" + ", 1))
 	bad := n.triggers()["upper"].Version
-	n.ok("trigger", "enable", "upper")
+	n.ok("function", "enable", "upper")
 	n.expect("outbox/waited.txt", "badx")
 	n.write("inbox/first.txt", "x")
 	n.expect("outbox/first.txt", "badx")
-	n.ok("trigger", "rollback", "upper")
-	n.ok("trigger", "rollback", "upper", bad[:8])
+	n.ok("function", "rollback", "upper")
+	n.ok("function", "rollback", "upper", bad[:8])
 	n.write("inbox/second.txt", "x")
 	n.expect("outbox/second.txt", "badx")
-	n.ok("trigger", "rollback", "upper", good[:8])
+	n.ok("function", "rollback", "upper", good[:8])
 
 	since := func(version string, want ...string) {
 		t.Helper()
-		out := n.ok("trigger", "run", "upper", "--over", "/inbox/*", "--since", version[:8], "--dry-run")
+		out := n.ok("function", "run", "upper", "--over", "/inbox/*", "--since", version[:8], "--dry-run")
 		for _, name := range []string{"before", "old", "good", "waited", "first", "second"} {
 			if got := strings.Contains(out, "/inbox/"+name+".txt\n"); got != slices.Contains(want, name) {
 				t.Errorf("since %.8s (good %.8s, bad %.8s) %s is among them: %v", version, good, bad, name, got)
@@ -539,12 +539,12 @@ func TestRunSinceVersion(t *testing.T) {
 	}
 	since(bad, "waited", "first", "second")
 	since(good, "good", "waited", "first", "second")
-	n.ok("trigger", "rollback", "upper", bad[:8])
-	n.ok("trigger", "run", "upper", "--over", "/inbox/old.txt")
+	n.ok("function", "rollback", "upper", bad[:8])
+	n.ok("function", "run", "upper", "--over", "/inbox/old.txt")
 	n.expect("outbox/old.txt", "badx")
-	n.ok("trigger", "rollback", "upper", good[:8])
+	n.ok("function", "rollback", "upper", good[:8])
 	since(bad, "old", "good", "waited", "first", "second")
-	n.ok("trigger", "run", "upper", "--over", "/inbox/*", "--since", bad[:8])
+	n.ok("function", "run", "upper", "--over", "/inbox/*", "--since", bad[:8])
 	for _, name := range []string{"old", "waited", "first", "second"} {
 		n.expect("outbox/"+name+".txt", "X")
 	}
@@ -561,7 +561,7 @@ func TestRunSkipsExcludedFiles(t *testing.T) {
 	for glob, want := range map[string]string{
 		"/photos/**": "/photos/a.txt", "/photos/thumbs/a.txt": "/photos/thumbs/a.txt",
 	} {
-		if out := n.ok("trigger", "run", "upper", "--over", glob, "--dry-run"); !strings.Contains(out, want+"\n") ||
+		if out := n.ok("function", "run", "upper", "--over", glob, "--dry-run"); !strings.Contains(out, want+"\n") ||
 			!strings.Contains(out, "1 file;") {
 			t.Errorf("over %s: %s", glob, out)
 		}
@@ -576,7 +576,7 @@ func TestWhy(t *testing.T) {
 	n.write("inbox/a.txt", "x")
 	n.write("inbox/by.txt", "x")
 	n.expect("outbox/a.txt", "X")
-	n.ok("trigger", "disable", "upper")
+	n.ok("function", "disable", "upper")
 	n.write("inbox/c.txt", "x")
 	n.deploy("picky",
 		"//wake:on arrive /picky/*\n//wake:attempts 1\npackage main\n\nimport (\n\t\"errors\"\n\n\t\"github.com/wakefs/wakefs/triggers/wake\"\n)\n\nfunc Handle(*wake.Context, wake.Event) error { return errors.New(\"not this one\") }\n")
@@ -604,22 +604,22 @@ func TestWhy(t *testing.T) {
 			{"/picky/d", "picky  failed  #"}, {"/picky/d", ": not this one"}, {"/pile/1", "pile  done  #"},
 			{"/pile/3", "pile  done  #"},
 		} {
-			if out := n.ok("trigger", "why", want[0]); !strings.Contains(out, want[1]) {
+			if out := n.ok("function", "why", want[0]); !strings.Contains(out, want[1]) {
 				return fmt.Errorf("why %s has no %q:\n%s", want[0], want[1], out)
 			}
 		}
 		return nil
 	})
-	if out := n.ok("trigger", "why", "/inbox/c.txt", "--json"); !strings.Contains(out, `"state": "waiting"`) ||
+	if out := n.ok("function", "why", "/inbox/c.txt", "--json"); !strings.Contains(out, `"state": "waiting"`) ||
 		!strings.Contains(out, `"invocation": `) {
 		t.Error(out)
 	}
 	var third []struct{ Invocation uint64 }
-	if err := json.Unmarshal([]byte(n.ok("trigger", "why", "/pile/3", "--json")), &third); err != nil || len(third) != 1 {
+	if err := json.Unmarshal([]byte(n.ok("function", "why", "/pile/3", "--json")), &third); err != nil || len(third) != 1 {
 		t.Fatal(third, err)
 	}
 	line := fmt.Sprintf("    #%d  \"/pile/3\"\n", third[0].Invocation)
-	if out := n.ok("trigger", "show", fmt.Sprint(third[0].Invocation)); !strings.Contains(out, "\"/pile/1\" and 2 more") ||
+	if out := n.ok("function", "show", fmt.Sprint(third[0].Invocation)); !strings.Contains(out, "\"/pile/1\" and 2 more") ||
 		!strings.Contains(out, line) {
 		t.Errorf("the batch does not name its third file:\n%s", out)
 	}
@@ -630,7 +630,7 @@ func TestWhy(t *testing.T) {
 		}
 		return err
 	})
-	if _, stderr, code := n.run("trigger", "why", "inbox"); code != exitUsage ||
+	if _, stderr, code := n.run("function", "why", "inbox"); code != exitUsage ||
 		!strings.Contains(stderr, "begins with /") {
 		t.Errorf("%d, %s", code, stderr)
 	}

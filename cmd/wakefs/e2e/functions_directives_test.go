@@ -65,7 +65,7 @@ func TestSettleJourney(t *testing.T) {
 	if r := n.triggers()["calm"]; r.Queued > writes/4 || r.Queued < 2 {
 		t.Errorf("%d invocations for %d writes", r.Queued, writes)
 	}
-	if out := n.ok("trigger", "show", "calm"); !strings.Contains(out, "settle 1s") {
+	if out := n.ok("function", "show", "calm"); !strings.Contains(out, "settle 1s") {
 		t.Error(out)
 	}
 	n.stop()
@@ -90,11 +90,11 @@ func TestEveryJourney(t *testing.T) {
 		}
 	}
 	n.eventually("three ticks", ticks(3))
-	if out := n.ok("trigger", "show", "tick"); !strings.Contains(out, "every @every 1s") || !strings.Contains(out, "next") {
+	if out := n.ok("function", "show", "tick"); !strings.Contains(out, "every @every 1s") || !strings.Contains(out, "next") {
 		t.Error(out)
 	}
 	byHand(t, n)
-	n.ok("trigger", "pause", "tick")
+	n.ok("function", "disable", "tick")
 	n.eventually("what runs has ended", func() error {
 		if r := n.triggers()["tick"]; r.Done+r.Backlog != r.Queued || r.State != "disabled" {
 			return fmt.Errorf("%+v", r)
@@ -104,7 +104,7 @@ func TestEveryJourney(t *testing.T) {
 	n.stop()
 	n.start()
 	paused := n.triggers()["tick"]
-	n.ok("trigger", "resume", "tick")
+	n.ok("function", "enable", "tick")
 	n.eventually("it ticks again", func() error {
 		if r := n.triggers()["tick"]; r.Done < paused.Done+2 || r.State != "live" {
 			return fmt.Errorf("%+v", r)
@@ -135,24 +135,24 @@ func byHand(t *testing.T, n *testNode) {
 		return nil
 	})
 	for _, name := range []string{"yearly", "old.yearly", "once.a.year"} {
-		if out := n.ok("trigger", "run", name, "--dry-run"); out != "it would run once; nothing was queued\n" {
+		if out := n.ok("function", "run", name, "--dry-run"); out != "it would run once; nothing was queued\n" {
 			t.Errorf("%s: %s", name, out)
 		}
-		if out := n.ok("trigger", "run", name, "--dry-run", "--effects"); !strings.HasPrefix(out, "every  done in ") ||
+		if out := n.ok("function", "run", name, "--dry-run", "--effects"); !strings.HasPrefix(out, "every  done in ") ||
 			!strings.Contains(out, "    create every\n") {
 			t.Errorf("%s: %s", name, out)
 		}
-		n.ok("trigger", "run", name)
+		n.ok("function", "run", name)
 		n.expect("years/every", "")
 		if err := os.Remove(n.path("years/every")); err != nil {
 			t.Error(err)
 		}
 	}
-	n.ok("trigger", "rm", "once.a.year")
+	n.ok("function", "remove", "once.a.year")
 	n.write("years/a.in", "x")
 	n.expect("years/arrive/years/a.in", "")
 	n.deploy("never", scriptOf("//wake:on arrive /never/*", one, "\n\treturn nil"))
-	if _, stderr, code := n.run("trigger", "run", "never"); code != exitUsage ||
+	if _, stderr, code := n.run("function", "run", "never"); code != exitUsage ||
 		!strings.Contains(stderr, "--over is missing") {
 		t.Errorf("a function without a schedule: exit %d, %s", code, stderr)
 	}
@@ -174,7 +174,7 @@ func TestBatchJourney(t *testing.T) {
 	return c.WriteFile("/out/"+names[0], []byte(strings.Join(names, " ")))`))
 	// Wait for the deployer's catch-up scan, since a file that it finds also takes a place in a
 	// batch.
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	for i := range 10 {
 		n.write(fmt.Sprintf("in/%d", i), "x")
 	}
@@ -197,15 +197,15 @@ func TestBatchJourney(t *testing.T) {
 		return nil
 	})
 	n.expect("out/c4", "c4")
-	if out := n.ok("trigger", "logs", "bulk"); !strings.Contains(out, "and 4 more") ||
+	if out := n.ok("function", "logs", "bulk"); !strings.Contains(out, "and 4 more") ||
 		!strings.Contains(out, "batch of 5") || !strings.Contains(out, "bad file bad") {
 		t.Error(out)
 	}
-	if out := n.ok("trigger", "logs", "--grep", "/in/b3$"); !strings.Contains(out, "/in/b0") {
+	if out := n.ok("function", "logs", "--grep", "/in/b3$"); !strings.Contains(out, "/in/b0") {
 		t.Errorf("a call is not found by a file that was not the first: %s", out)
 	}
 	// Each of a batch's invocations shows the call.
-	if out := n.ok("trigger", "show", "3"); !strings.Contains(out, "batch of 5") {
+	if out := n.ok("function", "show", "3"); !strings.Contains(out, "batch of 5") {
 		t.Error(out)
 	}
 	n.stop()
@@ -321,7 +321,7 @@ func TestOrderJourney(t *testing.T) {
 	}
 	n.expect("log", want)
 	var conflicts int
-	for line := range strings.Lines(n.ok("trigger", "logs", "append", "--json", "-n", "0")) {
+	for line := range strings.Lines(n.ok("function", "logs", "append", "--json", "-n", "0")) {
 		var e funcapi.Entry
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			t.Fatal(err)
@@ -331,7 +331,7 @@ func TestOrderJourney(t *testing.T) {
 	if conflicts > 0 {
 		t.Errorf("%d conflicts", conflicts)
 	}
-	if out := n.ok("trigger", "show", "append"); !strings.Contains(out, "order trigger") {
+	if out := n.ok("function", "show", "append"); !strings.Contains(out, "order trigger") {
 		t.Error(out)
 	}
 	n.stop()
@@ -421,8 +421,8 @@ func TestNamespaces(t *testing.T) {
 		t.Fatal(err)
 	}
 	state("text.upper", false)
-	n.ok("trigger", "remove", "text.upper")
-	n.ok("trigger", "remove", "deep.er.lower")
+	n.ok("function", "remove", "text.upper")
+	n.ok("function", "remove", "deep.er.lower")
 	if rows := n.triggers(); len(rows) != 0 {
 		t.Errorf("left: %+v", rows)
 	}
@@ -436,7 +436,7 @@ func TestLimitJourney(t *testing.T) {
 		n := startNode(t)
 		n.deploy("few", strings.Replace(upperScript, "//wake:on", "//wake:limit calls=2/1h\n//wake:on", 1))
 		n.stopsAtLimit("few", 2)
-		if out := n.ok("trigger", "show", "few"); !strings.Contains(out, "limit 2 calls in 1h0m0s") {
+		if out := n.ok("function", "show", "few"); !strings.Contains(out, "limit 2 calls in 1h0m0s") {
 			t.Errorf("no limit in\n%s", out)
 		}
 
@@ -450,7 +450,7 @@ func TestLimitJourney(t *testing.T) {
 		owner := cmp.Or(os.Geteuid(), 1234) // not root, who has no limit
 		n.write("users.go", upperScript)
 		n.script("cd mnt; mkdir -m 777 outbox; chown %d users.go; mv users.go triggers/", owner)
-		n.ok("trigger", "wait")
+		n.ok("function", "wait")
 		n.stopsAtLimit("users", 3)
 		n.stop()
 	})

@@ -23,7 +23,7 @@ func TestRollbackSkipsRejected(t *testing.T) {
 	save := func(text string) { n.write("triggers/f.go", oneRule("arrive /in/*", "return nil // "+text)) }
 	live := func(want string) {
 		t.Helper()
-		if out := n.ok("trigger", "show", "f", "--json"); !strings.Contains(out, "// "+want) {
+		if out := n.ok("function", "show", "f", "--json"); !strings.Contains(out, "// "+want) {
 			t.Fatalf("%q is not live:\n%s", want, out)
 		}
 	}
@@ -31,16 +31,16 @@ func TestRollbackSkipsRejected(t *testing.T) {
 	live("good")
 	for i, bad := range []string{"first mistake", "second mistake"} {
 		save(bad)
-		if out := n.ok("trigger", "history", "f"); strings.Count(out, "\n") != i+3 {
+		if out := n.ok("function", "history", "f"); strings.Count(out, "\n") != i+3 {
 			t.Fatalf("the history lacks the last save:\n%s", out)
 		}
-		n.ok("trigger", "rollback", "f")
+		n.ok("function", "rollback", "f")
 		live("good")
 	}
 	save("third mistake")
-	n.ok("trigger", "rollback", "f", "--previous-save")
+	n.ok("function", "rollback", "f", "--previous-save")
 	live("second mistake")
-	n.ok("trigger", "rollback", "f")
+	n.ok("function", "rollback", "f")
 	live("good")
 	n.stop()
 }
@@ -56,7 +56,7 @@ func TestLongPipeline(t *testing.T) {
 			`return c.WriteFile("/s%d/job", []byte(func() (s string) { for _, f := range e.Chain { s += f + " " }; return }()))`,
 			i+1)))
 	}
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	n.write("s0/job", "")
 	n.expect(fmt.Sprintf("s%d/job", steps), strings.Join(names[:steps-1], " ")+" ")
 	n.stop()
@@ -78,8 +78,8 @@ func TestNamedWatchIsListed(t *testing.T) {
 		list[0].Name != "backup" || list[0].Waiting != 2 || list[0].On != "arrive /in/*" || list[0].Oldest.IsZero() {
 		t.Errorf("%+v, %v", list, err)
 	}
-	if out := n.ok("trigger", "list"); !strings.Contains(out, "The watch backup has 2 events waiting") {
-		t.Errorf("trigger list does not name the watch:\n%s", out)
+	if out := n.ok("function", "list"); !strings.Contains(out, "The watch backup has 2 events waiting") {
+		t.Errorf("function list does not name the watch:\n%s", out)
 	}
 	n.eventually("both files are closed", func() error {
 		n.ok(append(watch, "--exec", `cat "$WAKEFS_FILE" >> `+n.path("seen"))...)
@@ -88,8 +88,8 @@ func TestNamedWatchIsListed(t *testing.T) {
 		}
 		return nil
 	})
-	if out := n.ok("trigger", "list"); strings.Contains(out, "backup") {
-		t.Errorf("trigger list names a watch without events:\n%s", out)
+	if out := n.ok("function", "list"); strings.Contains(out, "backup") {
+		t.Errorf("function list names a watch without events:\n%s", out)
 	}
 	n.stop()
 }
@@ -136,8 +136,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	n.write("in/bad", "no workbook")
 	n.write("in/good", string(book))
 	n.expect("out/good", "- price: \"0.3\"\n  on_day: \"2026-01-31\"\n- price: \"1234567890123\"\n")
-	n.ok("trigger", "wait")
-	if out := n.ok("trigger", "dead"); !strings.Contains(out, "giving up: read /in/bad: not in the expected format") {
+	n.ok("function", "wait")
+	if out := n.ok("function", "dead"); !strings.Contains(out, "giving up: read /in/bad: not in the expected format") {
 		t.Errorf("the dead letter lacks the message:\n%s", out)
 	}
 	n.stop()

@@ -19,7 +19,7 @@ import (
 // calls returns a function's log entries from a node, ordered by start time.
 func (n *testNode) calls(function string) (list []admin.Entry) {
 	n.t.Helper()
-	lines := bufio.NewScanner(strings.NewReader(n.ok("trigger", "logs", function, "--json", "--last", "0")))
+	lines := bufio.NewScanner(strings.NewReader(n.ok("function", "logs", function, "--json", "--last", "0")))
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
 		var e admin.Entry
@@ -134,7 +134,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return err
 }
 `)
-	a.ok("trigger", "disable", "mark") // builds a backlog that one node cannot run at once
+	a.ok("function", "disable", "mark") // builds a backlog that one node cannot run at once
 	term = a.status().Term
 	const files = filesOnAllNodes
 	written := make(chan error)
@@ -152,8 +152,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 			t.Fatal(err)
 		}
 	}
-	a.ok("trigger", "enable", "mark")
-	a.ok("trigger", "wait", "--timeout", timeout.String())
+	a.ok("function", "enable", "mark")
+	a.ok("function", "wait", "--timeout", timeout.String())
 
 	for i := range files {
 		if got, err := os.ReadFile(a.path("out", fmt.Sprint(i))); err != nil || string(got) != "x" {
@@ -297,7 +297,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if moved == 0 && alive.status().Term == term { // unless the leader changed instead
 		t.Error("the log has no call that was taken over")
 	}
-	alive.ok("trigger", "wait", "--timeout", timeout.String())
+	alive.ok("function", "wait", "--timeout", timeout.String())
 	if r := alive.triggers()["held"]; r.Done != 12 || r.Failed != 0 || r.Dead != 0 {
 		t.Errorf("%+v", r)
 	}

@@ -75,23 +75,23 @@ func TestOutboundJourney(t *testing.T) {
 		}
 		return nil
 	})
-	if out := n.ok("trigger", "dead", "hook"); !strings.Contains(out, "`wakefs secret add hook`") {
+	if out := n.ok("function", "dead", "hook"); !strings.Contains(out, "`wakefs secret add hook`") {
 		t.Error(out)
 	}
-	out := n.ok("trigger", "dead", "unasked")
+	out := n.ok("function", "dead", "unasked")
 	for _, want := range []string{"add //wake:secret hook", "add //wake:allow http " + srv.URL + "/"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not in %s", want, out)
 		}
 	}
-	n.ok("trigger", "drop", "hook")
-	n.ok("trigger", "drop", "other")
+	n.ok("function", "drop", "hook")
+	n.ok("function", "drop", "other")
 
 	file := filepath.Join(n.dir, "value")
 	if err := os.WriteFile(file, []byte(value+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n.ok("secret", "set", "hook", "--file", file)
+	n.ok("secret", "add", "hook", "--file", file)
 	n.write("in/a", "hello")
 	n.expect("out/a", "thanks")
 	n.eventually("the other is refused", func() error {
@@ -100,7 +100,7 @@ func TestOutboundJourney(t *testing.T) {
 		}
 		return nil
 	})
-	if out := n.ok("trigger", "dead", "other"); !strings.Contains(out,
+	if out := n.ok("function", "dead", "other"); !strings.Contains(out,
 		"this node does not allow requests to "+srv.URL+"/elsewhere: run `wakefs function allow ") ||
 		!strings.Contains(out, "with ***") {
 		t.Error(out)
@@ -112,7 +112,7 @@ func TestOutboundJourney(t *testing.T) {
 	mu.Unlock()
 
 	var shown string
-	for line := range strings.Lines(n.ok("trigger", "logs", "hook", "--json", "-n", "0")) {
+	for line := range strings.Lines(n.ok("function", "logs", "hook", "--json", "-n", "0")) {
 		var e funcapi.Entry
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			t.Fatal(err)
@@ -125,11 +125,11 @@ func TestOutboundJourney(t *testing.T) {
 			}
 		}
 	}
-	if out := n.ok("trigger", "show", shown); !strings.Contains(out, "http: POST "+srv.URL+"/hooks/1: 503 in ") ||
+	if out := n.ok("function", "show", shown); !strings.Contains(out, "http: POST "+srv.URL+"/hooks/1: 503 in ") ||
 		!strings.Contains(out, "used ***") {
 		t.Error(out)
 	}
-	if out := n.ok("trigger", "run", "hook", "--over", "/in/a", "--dry-run", "--effects"); !strings.Contains(out,
+	if out := n.ok("function", "run", "hook", "--over", "/in/a", "--dry-run", "--effects"); !strings.Contains(out,
 		"http: POST "+srv.URL+"/hooks/1: not sent (5 bytes)") {
 		t.Error(out)
 	}
@@ -140,13 +140,13 @@ func TestOutboundJourney(t *testing.T) {
 		t.Error(out)
 	}
 
-	if out := n.ok("trigger", "show", "hook"); !strings.Contains(out, "may request") || !strings.Contains(out, srv.URL) ||
+	if out := n.ok("function", "show", "hook"); !strings.Contains(out, "may request") || !strings.Contains(out, srv.URL) ||
 		!strings.Contains(out, "secrets") {
 		t.Error(out)
 	}
 
 	// No output contains the secret or the query.
-	output := n.ok("trigger", "show", "hook") + n.ok("trigger", "logs", "--json", "-n", "0") + n.ok("trigger", "dead",
+	output := n.ok("function", "show", "hook") + n.ok("function", "logs", "--json", "-n", "0") + n.ok("function", "dead",
 		"--json") + n.ok("status", "--json") +
 		n.ok("secret", "list", "--json") + n.log.String()
 	err := filepath.WalkDir(n.data, func(path string, d os.DirEntry, err error) error {
@@ -168,7 +168,7 @@ func TestOutboundJourney(t *testing.T) {
 	n.start()
 	n.write("in/b", "hello")
 	n.expect("out/b", "thanks")
-	n.ok("secret", "rm", "hook")
+	n.ok("secret", "remove", "hook")
 	if out := n.ok("secret", "list"); !strings.Contains(out, "No secrets") {
 		t.Error(out)
 	}
@@ -205,7 +205,7 @@ func TestOutboundIsOff(t *testing.T) {
 		}
 		return nil
 	})
-	if out := n.ok("trigger", "dead"); !strings.Contains(out,
+	if out := n.ok("function", "dead"); !strings.Contains(out,
 		"this node does not allow requests to "+srv.URL+"/x: run `wakefs function allow off` on every node") {
 		t.Error(out)
 	}
@@ -217,7 +217,7 @@ func TestOutboundIsOff(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if out := n.ok("trigger", "test", file, "--file", sample); !strings.Contains(out,
+	if out := n.ok("function", "test", file, "--file", sample); !strings.Contains(out,
 		"http: PUT "+srv.URL+"/x: not sent (18 bytes)") || !strings.Contains(out, "status 200") {
 		t.Error(out)
 	}

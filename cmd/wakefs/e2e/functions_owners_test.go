@@ -47,7 +47,7 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/shared/"
 	}
 	runsAs := func(name string, want uint32) {
 		t.Helper()
-		n.ok("trigger", "wait")
+		n.ok("function", "wait")
 		if f := n.triggers()[name]; f.State != admin.StateLive || f.Owner != want {
 			t.Fatalf("%s is %s as user %d, want user %d; %s", name, f.State, f.Owner, want, f.Refused)
 		}
@@ -66,8 +66,8 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/shared/"
 	must(asAda("touch shared/own && chgrp 60 shared/own && ln shared/own triggers/own"))
 
 	n.write("go/now", "x")
-	n.run("trigger", "wait")
-	if out := n.ok("trigger", "show", "f"); !strings.Contains(out, "write 1.0 KiB") || !strings.Contains(out, "asks for") ||
+	n.run("function", "wait")
+	if out := n.ok("function", "show", "f"); !strings.Contains(out, "write 1.0 KiB") || !strings.Contains(out, "asks for") ||
 		!strings.Contains(out, "raise it with --owner-budget") {
 		t.Errorf("a capped function:\n%s", out)
 	}
@@ -75,7 +75,7 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/shared/"
 	n.write("roots", text(2001))
 	must(os.Rename(n.path("roots"), n.path("triggers/f.go")))
 	runsAs("f", 0)
-	if _, stderr, code := n.run("trigger", "rollback", "f"); code == 0 || !strings.Contains(stderr, "saved by user 1001") {
+	if _, stderr, code := n.run("function", "rollback", "f"); code == 0 || !strings.Contains(stderr, "saved by user 1001") {
 		t.Errorf("a rollback to the user's version: exit code %d, %s", code, stderr)
 	}
 
@@ -83,7 +83,7 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/shared/"
 	runsAs("ada.g", 0)
 	must(os.Chown(n.path("triggers/ada"), ada, ada))
 	runsAs("ada.g", ada)
-	if out := n.ok("trigger", "show", "ada.g"); !strings.Contains(out, "that user owns /triggers/ada") {
+	if out := n.ok("function", "show", "ada.g"); !strings.Contains(out, "that user owns /triggers/ada") {
 		t.Errorf("root's script in a user's folder:\n%s", out)
 	}
 	// The console tries a draft as the owner of its file.

@@ -91,7 +91,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 // arrivals returns the sorted paths that tally has seen.
 func (n *testNode) arrivals() []string {
 	n.t.Helper()
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	b, err := os.ReadFile(n.path("tally"))
 	if err != nil {
 		n.t.Fatal(err)
@@ -140,7 +140,7 @@ func TestSamplesRunPrograms(t *testing.T) {
 		a.write(name, content)
 	}
 	a.eventually("a function says how to allow its program", func() error {
-		if out := a.ok("trigger", "show", "transcode"); !strings.Contains(out, "wakefs function allow transcode") {
+		if out := a.ok("function", "show", "transcode"); !strings.Contains(out, "wakefs function allow transcode") {
 			return errors.New(out)
 		}
 		return nil
@@ -167,7 +167,7 @@ func TestSamplesRunPrograms(t *testing.T) {
 		"/web/-a 100%d.mov.jpg", "/web/-a 100%d.mov.mp4",
 	}
 	if got := a.arrivals(); !slices.Equal(got, want) {
-		t.Fatalf("the results that arrived:\n%q, want\n%q\n%s", got, want, a.ok("trigger", "logs"))
+		t.Fatalf("the results that arrived:\n%q, want\n%q\n%s", got, want, a.ok("function", "logs"))
 	}
 	checkVideo(t, a.path("web/-a 100%d.mov.mp4"))
 	for _, name := range []string{"web/-a 100%d.mov.jpg", "photos/a.heic.jpg"} {
@@ -220,7 +220,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	for _, kill := range []string{"program", "node", "leader"} {
 		var on *testNode
 		a.eventually("a new program is halfway, and none is left of the last", func() error {
-			pids, out := processesWith(mark), a.ok("trigger", "waiting", "--json")
+			pids, out := processesWith(mark), a.ok("function", "waiting", "--json")
 			if len(pids) != 1 || pids[0] == program || !strings.Contains(out, `"waiting"`) {
 				return fmt.Errorf("processes %v; %s", pids, out)
 			}
@@ -281,7 +281,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	data := strings.Repeat("0123456789abcde\n", 1100<<10)
 	a.write("out/.keep", "")
 	a.write("in/a", data)
-	a.ok("trigger", "wait")
+	a.ok("function", "wait")
 	if calls := a.calls("pieces"); len(calls) != 1 || calls[0].Result != "done" || calls[0].Conflicts != 0 {
 		t.Fatalf("%+v", calls)
 	}

@@ -34,18 +34,18 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 	n.write("in/scan.tif", "x")
 	n.eventually("the call is listed", func() error {
-		if out := n.ok("trigger", "waiting"); !strings.Contains(out, `"/in/scan.tif"`) ||
+		if out := n.ok("function", "waiting"); !strings.Contains(out, `"/in/scan.tif"`) ||
 			!strings.Contains(out, "running for") {
 			return fmt.Errorf("%s", out)
 		}
 		return nil
 	})
-	if out := n.ok("trigger", "waiting", "--json"); !strings.Contains(out, `"running_since"`) {
+	if out := n.ok("function", "waiting", "--json"); !strings.Contains(out, `"running_since"`) {
 		t.Error(out)
 	}
 	n.write("go on", "")
-	n.ok("trigger", "wait")
-	if out := n.ok("trigger", "waiting"); !strings.Contains(out, "No events are waiting") {
+	n.ok("function", "wait")
+	if out := n.ok("function", "waiting"); !strings.Contains(out, "No events are waiting") {
 		t.Error(out)
 	}
 	n.stop()

@@ -56,18 +56,18 @@ func TestRenamedScript(t *testing.T) {
 	n.deploy("first", upperScript)
 	n.write("inbox/done.txt", "x")
 	is("first", "live", 1, 0)
-	n.ok("trigger", "disable", "first")
+	n.ok("function", "disable", "first")
 	n.write("inbox/waits.txt", "x")
 	n.deploy("other", strings.ReplaceAll(upperScript, "/inbox/", "/nothing/"))
 	rename("first", "second")
 	is("second", "disabled", 1, 1)
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	is("second", "disabled", 1, 1)
 	if rows := n.triggers(); len(rows) != 2 {
 		t.Errorf("there are %+v", rows)
 	}
 	n.write("inbox/later.txt", "x")
-	n.ok("trigger", "enable", "second")
+	n.ok("function", "enable", "second")
 	is("second", "live", 3, 0)
 	n.expect("outbox/waits.txt", "X")
 
@@ -77,11 +77,11 @@ func TestRenamedScript(t *testing.T) {
 	is("third", "live", 4, 0)
 
 	// A second name for the script is a second function, and stays one when the first goes.
-	n.ok("trigger", "disable", "third")
+	n.ok("function", "disable", "third")
 	if err := os.Link(n.path("triggers/third.go"), n.path("triggers/fourth.go")); err != nil {
 		t.Fatal(err)
 	}
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	before := n.triggers()["fourth"].Done // what arrived since the script was saved
 	n.write("inbox/both.txt", "x")
 	is("fourth", "live", before+1, 0)
@@ -89,20 +89,20 @@ func TestRenamedScript(t *testing.T) {
 	if err := os.Remove(n.path("triggers/third.go")); err != nil {
 		t.Fatal(err)
 	}
-	n.ok("trigger", "remove", "third")
+	n.ok("function", "remove", "third")
 	n.eventually("third is gone", func() error {
 		if rows := n.triggers(); len(rows) != 2 {
 			return fmt.Errorf("%+v", rows)
 		}
 		return nil
 	})
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	is("fourth", "live", before+1, 0)
 	rename("fourth", "third")
 	is("third", "live", before+1, 0)
 
 	// Moved aside for a new script: both keep their state.
-	n.ok("trigger", "disable", "third")
+	n.ok("function", "disable", "third")
 	rename("third", "aside")
 	n.write("triggers/third.go", strings.ReplaceAll(upperScript, "/outbox/", "/new/"))
 	for _, name := range []string{"third", "aside"} {

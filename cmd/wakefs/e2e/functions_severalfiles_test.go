@@ -46,9 +46,9 @@ func TestSeveralFiles(t *testing.T) {
 	}
 	sample := filepath.Join(local, "testdata", "in.txt")
 	for _, script := range []string{local, filepath.Join(local, "stamp.go")} {
-		if out, stderr, _ := runWakefs(t, "trigger", "test", script, "--file", sample); stderr != "" ||
+		if out, stderr, _ := runWakefs(t, "function", "test", script, "--file", sample); stderr != "" ||
 			!strings.Contains(out, "wrote /outbox/in.txt (3 bytes)\n  <a>") {
-			t.Errorf("trigger test %s: %s", script, out)
+			t.Errorf("function test %s: %s", script, out)
 		}
 	}
 
@@ -75,7 +75,7 @@ func TestSeveralFiles(t *testing.T) {
 		return now
 	}
 	copyTo(n.path("triggers/team"))
-	n.ok("trigger", "wait") // if cp has paused, a part of the files may have gone live first
+	n.ok("function", "wait") // if cp has paused, a part of the files may have gone live first
 	v1 := version("")
 	n.write("inbox/a.txt", "a")
 	n.expect("outbox/a.txt", "<a>")
@@ -93,7 +93,7 @@ func TestSeveralFiles(t *testing.T) {
 		n.write("triggers/team/stamp/help.go", src)
 		n.eventually("the refusal is seen everywhere", func() error {
 			if r := n.triggers()["team.stamp"]; !strings.Contains(r.Refused, why) {
-				return fmt.Errorf("trigger list: %+v", r)
+				return fmt.Errorf("function list: %+v", r)
 			}
 			for _, f := range []string{"stamp.go", "help.go"} {
 				b := make([]byte, 1000)
@@ -107,16 +107,16 @@ func TestSeveralFiles(t *testing.T) {
 	}
 	n.write("inbox/c.txt", "c") // the version before it is live
 	n.expect("outbox/c.txt", "[cstamped]")
-	if out := n.ok("trigger", "diff", "team.stamp"); !strings.Contains(out, "--- help.go@") ||
+	if out := n.ok("function", "diff", "team.stamp"); !strings.Contains(out, "--- help.go@") ||
 		!strings.Contains(out, `+func stamp(s string) string { return fmt.Sprintf("[%s]", s+word) }`) &&
 			!strings.Contains(out, "s + word") {
-		t.Errorf("trigger diff:\n%s", out)
+		t.Errorf("function diff:\n%s", out)
 	}
 
-	n.ok("trigger", "rollback", "team.stamp")
+	n.ok("function", "rollback", "team.stamp")
 	n.write("triggers/team/stamp/help.go", strings.Replace(stampFiles["help.go"], "<%s>", "<%s>%%", 1))
 	version(v1)
-	n.ok("trigger", "rollback", "team.stamp", v1[:12])
+	n.ok("function", "rollback", "team.stamp", v1[:12])
 	n.write("inbox/d.txt", "d")
 	n.expect("outbox/d.txt", "<d>")
 	n.stop()
@@ -151,7 +151,7 @@ func TestSeveralFiles(t *testing.T) {
 		})
 	}
 
-	n.ok("trigger", "rm", "team.stamp")
+	n.ok("function", "remove", "team.stamp")
 	n.eventually("it is gone, and what is no function's stays", func() error {
 		list, err := filepath.Glob(n.path("triggers/team/stamp/*"))
 		if err != nil || len(list) != 2 || filepath.Base(list[0]) != "stamp_test.go" ||

@@ -68,21 +68,21 @@ func TestJourney(t *testing.T) {
 	n.expect("outbox/d.txt", "STILL")
 
 	// Rollback takes effect for the next invocation.
-	n.ok("trigger", "rollback", "upper")
+	n.ok("function", "rollback", "upper")
 	n.write("inbox/e.txt", "back")
 	n.expect("outbox/e.txt", "BACK")
 
-	if out := n.ok("trigger", "list"); !strings.Contains(out, "upper  live") {
-		t.Errorf("trigger list:\n%s", out)
+	if out := n.ok("function", "list"); !strings.Contains(out, "upper  live") {
+		t.Errorf("function list:\n%s", out)
 	}
-	logs := n.ok("trigger", "logs", "upper")
+	logs := n.ok("function", "logs", "upper")
 	for _, want := range []string{"deployed", "refused", "done", "got a.txt"} {
 		if !strings.Contains(logs, want) {
-			t.Errorf("trigger logs has no %q:\n%s", want, logs)
+			t.Errorf("function logs has no %q:\n%s", want, logs)
 		}
 	}
-	if out := n.ok("trigger", "show", "upper"); !strings.Contains(out, "budget") {
-		t.Errorf("trigger show prints no budget:\n%s", out)
+	if out := n.ok("function", "show", "upper"); !strings.Contains(out, "budget") {
+		t.Errorf("function show prints no budget:\n%s", out)
 	}
 	if st := n.status(); len(st.Disks) != 3 || st.Degraded != 0 || st.Leader == "" {
 		t.Errorf("status: %+v", st)
@@ -136,16 +136,16 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if _, err := os.Stat(n.path("out")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a failed function has left something: %v", err)
 	}
-	if out := n.ok("trigger", "dead", "picky"); !strings.Contains(out, "no permit") || !strings.Contains(out, "/in/x") {
-		t.Errorf("trigger dead: %s", out)
+	if out := n.ok("function", "dead", "picky"); !strings.Contains(out, "no permit") || !strings.Contains(out, "/in/x") {
+		t.Errorf("function dead: %s", out)
 	}
-	n.ok("trigger", "disable", "picky")
+	n.ok("function", "disable", "picky")
 	n.write("in/y", "y")
 	n.write("permit", "in writing")
-	n.ok("secret", "set", "permit", "--file", n.path("permit"))
+	n.ok("secret", "add", "permit", "--file", n.path("permit"))
 	n.compareKeys("picky")
-	n.ok("trigger", "enable", "picky")
-	n.ok("trigger", "retry", "picky")
+	n.ok("function", "enable", "picky")
+	n.ok("function", "retry", "picky")
 	n.expect("out/x", "whole")
 	n.eventually("no dead letter", func() error {
 		if r := n.triggers()["picky"]; r.Dead != 0 || r.Done != 2 || r.Backlog != 0 {
@@ -164,12 +164,12 @@ func Handle(c *wake.Context, e wake.Event) error {
 		}
 		return nil
 	})
-	n.ok("trigger", "rm", "picky")
-	if out := n.ok("trigger", "dead"); !strings.Contains(out, "`wakefs function drop picky` discards") ||
+	n.ok("function", "remove", "picky")
+	if out := n.ok("function", "dead"); !strings.Contains(out, "`wakefs function drop picky` discards") ||
 		strings.Contains(out, "function retry") {
 		t.Errorf("dead letters of a removed function: %s", out)
 	}
-	if out := n.ok("trigger", "drop", "picky"); out != "1 discarded\n" {
+	if out := n.ok("function", "drop", "picky"); out != "1 discarded\n" {
 		t.Errorf("they are dropped: %s", out)
 	}
 	n.stop()
@@ -194,7 +194,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		}
 		return nil
 	})
-	if out := n.ok("trigger", "dead"); !strings.Contains(out, "ouro → ouro") {
+	if out := n.ok("function", "dead"); !strings.Contains(out, "ouro → ouro") {
 		t.Errorf("the cycle is not named:\n%s", out)
 	}
 	n.stop()
@@ -240,7 +240,7 @@ func TestPublish(t *testing.T) {
 	n.write("inbox/b.txt", "two")
 	n.expect("elsewhere/b.txt", "TWO")
 	// A renamed one is the same function, disabled as it was.
-	n.ok("trigger", "disable", "second")
+	n.ok("function", "disable", "second")
 	n.write("inbox/c.txt", "three")
 	if err := os.Rename(filepath.Join(host, "second.go"), filepath.Join(host, "third.go")); err != nil {
 		t.Fatal(err)

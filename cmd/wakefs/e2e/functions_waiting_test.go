@@ -75,7 +75,7 @@ func TestWaitingJourney(t *testing.T) {
 		n.shows("trigger "+command, advice)
 	}
 	var stderr logBuffer
-	wait := wakefsCommand(t.Context(), "trigger", "wait", "video", "--data", n.data)
+	wait := wakefsCommand(t.Context(), "function", "wait", "video", "--data", n.data)
 	wait.Stderr = &stderr
 	if err := wait.Start(); err != nil {
 		t.Fatal(err)
@@ -84,14 +84,14 @@ func TestWaitingJourney(t *testing.T) {
 	for _, name := range []string{"later", "never", "long"} {
 		n.write("in/"+name, "x")
 	}
-	n.shows("trigger dead", `"/in/never"  1 attempts`, "not for us")
-	n.shows("trigger waiting job", "postponed: the shop is closed", "from now", `output: frame=2 \x1b[2J`)
-	n.shows("trigger why /in/later", "postponed until")
-	if out := n.ok("trigger", "cancel", "job"); !strings.HasPrefix(out, "1 canceled\n") {
+	n.shows("function dead", `"/in/never"  1 attempts`, "not for us")
+	n.shows("function waiting job", "postponed: the shop is closed", "from now", `output: frame=2 \x1b[2J`)
+	n.shows("function why /in/later", "postponed until")
+	if out := n.ok("function", "cancel", "job"); !strings.HasPrefix(out, "1 canceled\n") {
 		t.Error(out)
 	}
-	n.shows("trigger why /in/long", "job  failed", "canceled by `wakefs function cancel`")
-	n.shows("trigger logs job", "frame=1")
+	n.shows("function why /in/long", "job  failed", "canceled by `wakefs function cancel`")
+	n.shows("function logs job", "frame=1")
 	if _, err := os.Stat(n.path("out/long")); !os.IsNotExist(err) {
 		t.Errorf("the canceled call has had an effect: %v", err)
 	}
@@ -100,7 +100,7 @@ func TestWaitingJourney(t *testing.T) {
 	}
 
 	testkit.Until(t, "`function wait` says why it waits", func() bool { return strings.Contains(stderr.String(), advice) })
-	n.ok("trigger", "drop", "video", "--waiting")
+	n.ok("function", "drop", "video", "--waiting")
 	if err := wait.Wait(); err != nil {
 		t.Errorf("%v: %s", err, &stderr)
 	}

@@ -355,7 +355,7 @@ func (n *testNode) script(format string, args ...any) string {
 func (n *testNode) waiting() []admin.Invocation {
 	n.t.Helper()
 	var l admin.Waiting
-	if err := json.Unmarshal([]byte(n.ok("trigger", "waiting", "--json")), &l); err != nil {
+	if err := json.Unmarshal([]byte(n.ok("function", "waiting", "--json")), &l); err != nil {
 		n.t.Fatal(err)
 	}
 	return l.Invocations

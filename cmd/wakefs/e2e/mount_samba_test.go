@@ -65,7 +65,7 @@ func (d *drive) servesWindows() {
 	}
 	c.kill()
 
-	n.ok("snapshot", "create", "2020-02-03_04.05.06")
+	n.ok("snapshot", "add", "2020-02-03_04.05.06")
 	n.write(file, "newer")
 	info := d.smbclient("put whole2 " + file + ":Zone.Identifier; allinfo " + file)
 	const version = "@GMT-2020.02.03-04.05.06"

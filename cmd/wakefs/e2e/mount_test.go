@@ -179,7 +179,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if out, err := exec.Command("sh", "-c", script, "sh", m.path("in/f")).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	want, err := os.ReadFile(n.path("in/f"))
 	if err != nil {
 		t.Fatal(err)
@@ -423,7 +423,7 @@ func TestMountWithToken(t *testing.T) {
 		members[0].Name == "" {
 		t.Fatalf("%v, %v", members, err)
 	}
-	n.ok("token", "revoke", members[0].ID)
+	n.ok("token", "remove", members[0].ID)
 	if err := os.WriteFile(m.path("late"), []byte("x"), 0o644); !errors.Is(err, syscall.EPERM) {
 		t.Errorf("writing after the token was revoked: %v", err)
 	}

@@ -55,7 +55,7 @@ func TestMetrics(t *testing.T) {
 	})
 	compareMetrics(t, served)
 	checkMonitoring(t, served)
-	list := n.ok("trigger", "list")
+	list := n.ok("function", "list")
 	if !strings.Contains(list, "RATE") || !strings.Contains(list, "s ") || !strings.Contains(list, "/s") {
 		t.Errorf("the list has no pace:\n%s", list)
 	}

@@ -111,7 +111,7 @@ func runSoak(t *testing.T, rounds int, inject func(s *soak, round int, fault soa
 
 // snapshot takes a snapshot after check, and keeps only the newest two.
 func (s *soak) snapshot(name string) {
-	s.ok("snapshot", "create", name)
+	s.ok("snapshot", "add", name)
 	snapshot := soakSnapshot{name, map[string]int{}}
 	for file, k := range s.files {
 		for v := range k.possible { // there is only one
@@ -120,7 +120,7 @@ func (s *soak) snapshot(name string) {
 	}
 	s.snapshots = append(s.snapshots, snapshot)
 	if len(s.snapshots) > 2 {
-		s.ok("snapshot", "delete", s.snapshots[0].name)
+		s.ok("snapshot", "remove", s.snapshots[0].name)
 		s.snapshots = s.snapshots[1:]
 	}
 }

@@ -437,7 +437,7 @@ func (m *rightsModel) events() {
 	var visible map[string]inodeState
 	m.asUser(func() { visible = m.survey(m.local) })
 	want := slices.DeleteFunc(slices.Sorted(maps.Keys(visible)), func(p string) bool { return path.Base(p) != "new" })
-	m.n.ok("trigger", "wait")
+	m.n.ok("function", "wait")
 	m.n.eventually("the function has the events of what the user can find", func() error {
 		b, err := os.ReadFile(m.n.path("replies", fmt.Sprint("spy", m.round)))
 		if got := slices.Sorted(slices.Values(strings.Fields(string(b)))); err == nil && !slices.Equal(got, want) {

@@ -50,18 +50,18 @@ func TestNamesDoNotControlTheTerminal(t *testing.T) {
 	n.ok("watch", "--name", "json", "--once")
 	n.write(good, "x")
 	n.write(bad, "xx")
-	n.ok("trigger", "wait")
-	n.ok("trigger", "disable", name)
+	n.ok("function", "wait")
+	n.ok("function", "disable", name)
 	n.write(good+"2", "x")
 
 	printed := map[string]string{}
 	for _, args := range [][]string{
-		{"trigger", "list"}, {"trigger", "list", "--json"}, {"trigger", "show", name},
-		{"trigger", "show", name + "x"}, {"trigger", "logs"}, {"trigger", "logs", "--json"},
-		{"trigger", "dead"}, {"trigger", "why", bad}, {"trigger", "waiting"}, {"trigger", "diff", name},
-		{"trigger", "run", name, "--over", "/in/*", "--dry-run"},
-		{"trigger", "run", name, "--over", "/in/*", "--dry-run", "--effects"},
-		{"trigger", "test", n.path("triggers", name+".go"), "--file", n.path(good)},
+		{"function", "list"}, {"function", "list", "--json"}, {"function", "show", name},
+		{"function", "show", name + "x"}, {"function", "logs"}, {"function", "logs", "--json"},
+		{"function", "dead"}, {"function", "why", bad}, {"function", "waiting"}, {"function", "diff", name},
+		{"function", "run", name, "--over", "/in/*", "--dry-run"},
+		{"function", "run", name, "--over", "/in/*", "--dry-run", "--effects"},
+		{"function", "test", n.path("triggers", name+".go"), "--file", n.path(good)},
 		{"watch", "--name", "text", "--once"}, {"watch", "--name", "json", "--once", "--json"},
 	} {
 		stdout, stderr, _ := n.run(args...) // errors are output too

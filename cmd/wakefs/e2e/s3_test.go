@@ -216,7 +216,7 @@ func TestS3Killed(t *testing.T) {
 		wg.Wait()
 		n.start()
 	}
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	for i := 1; i <= int(next.Load()); i++ {
 		b, err := os.ReadFile(n.path(fmt.Sprintf("bucket/%d/%d", i%5, i)))
 		marks, _ := os.ReadFile(n.path(fmt.Sprint("seen/", i))) // none if it did not run

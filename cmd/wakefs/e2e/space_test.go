@@ -168,7 +168,7 @@ func (m *images) snapshotAfter(name string) string {
 	if err := errors.Join(err, f.Close()); err != nil {
 		m.t.Fatal(err)
 	}
-	m.ok("snapshot", "create", "kept")
+	m.ok("snapshot", "add", "kept")
 	m.twins[".past/kept/"+name] = bytes.Clone(m.twins[name])
 	return ".past/kept/" + name
 }
@@ -233,7 +233,7 @@ func TestFullDisksNameTheSnapshot(t *testing.T) {
 	_, free := n.df()
 	content := make([]byte, free*3/4)
 	n.write("big", string(content))
-	n.ok("snapshot", "create", "forgotten")
+	n.ok("snapshot", "add", "forgotten")
 	n.prints("rm big", "")
 	if err := os.WriteFile(n.path("next"), content, 0o644); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("writing more than fits: %v", err)
@@ -244,7 +244,7 @@ func TestFullDisksNameTheSnapshot(t *testing.T) {
 		}
 		return nil
 	})
-	n.ok("snapshot", "delete", "forgotten")
+	n.ok("snapshot", "remove", "forgotten")
 	n.write("next", string(content))
 }
 

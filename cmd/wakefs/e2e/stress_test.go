@@ -49,7 +49,7 @@ func TestIdleJourney(t *testing.T) {
 		}
 	}
 	end()
-	if out := n.ok("trigger", "show", "lazy"); !strings.Contains(out, ", idle") {
+	if out := n.ok("function", "show", "lazy"); !strings.Contains(out, ", idle") {
 		t.Error(out)
 	}
 	// poll interval

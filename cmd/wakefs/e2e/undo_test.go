@@ -70,7 +70,7 @@ func TestUndoOfFaultyFunction(t *testing.T) {
 		return c.RemoveAll("/t/old")`))
 	faulty := n.triggers()["tidy"].Version
 	n.write("in/go", "x")
-	n.ok("trigger", "wait")
+	n.ok("function", "wait")
 	n.expect("t/keep/7", "oops")
 
 	log := jsonOf[[]admin.FileVersion](n, "log", n.path("t/keep/7"))
@@ -82,10 +82,10 @@ func TestUndoOfFaultyFunction(t *testing.T) {
 	id := strconv.FormatUint(made.Invocation, 10)
 	shown := n.says(exitOK, []string{"function", "show", id}, "removed /t/old\n")
 	if strings.Count(shown, "changed /t/keep/") != 1000 || strings.Count(shown, "removed /t/old/") != 1000 {
-		t.Errorf("trigger show:\n%.2000s", shown)
+		t.Errorf("function show:\n%.2000s", shown)
 	}
-	if c := jsonOf[admin.CallChanges](n, "trigger", "show", id); len(c.Changes) != 2001 {
-		t.Errorf("trigger show --json has %d changes", len(c.Changes))
+	if c := jsonOf[admin.CallChanges](n, "function", "show", id); len(c.Changes) != 2001 {
+		t.Errorf("function show --json has %d changes", len(c.Changes))
 	}
 	n.says(exitOK, []string{"function", "why", "/t/old/7"}, "deleted by tidy, invocation #"+id)
 
@@ -228,7 +228,7 @@ func TestHistoryRemoveThroughANewLink(t *testing.T) {
 func TestUndoOfYoungFiles(t *testing.T) {
 	n := startNode(t)
 	n.ok("history", "on", "--min-age", "1h")
-	n.ok("snapshot", "create", "start")
+	n.ok("snapshot", "add", "start")
 	n.prints("mkdir -p p/sub; echo one >p/sub/a; echo two >p/b; sed -i s/two/three/ p/b", "")
 	// These are different threads of this process, since each ends with its goroutine.
 	for _, step := range []func(string) error{func(p string) error { return os.WriteFile(p, []byte("x"), 0o644) }, os.Remove} {

@@ -63,7 +63,7 @@ func TestWatch(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("delivered %q, want %q", got, want)
 	}
-	if out := n.ok("trigger", "list", "--json"); strings.TrimSpace(out) != "[]" {
+	if out := n.ok("function", "list", "--json"); strings.TrimSpace(out) != "[]" {
 		t.Errorf("a watch is listed as a function: %s", out)
 	}
 	n.ok("watch", "--name", "w", "--forget")

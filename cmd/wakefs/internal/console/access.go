@@ -164,12 +164,12 @@ func setSecret(r *request) (reply, error) {
 		err = invalid("%v", err) // the value is unfit
 	}
 	return done("/access", "The secret "+q.Name+" is set.",
-		admin.CommandLine("secret", "set", q.Name, "--owner", fmt.Sprint(owner))), err
+		admin.CommandLine("secret", "add", q.Name, "--owner", fmt.Sprint(owner))), err
 }
 
 func deleteSecret(r *request) (reply, error) {
 	name := r.field("name")
-	command := admin.CommandLine("secret", "rm", name)
+	command := admin.CommandLine("secret", "remove", name)
 	if !r.confirmed() {
 		return r.ask("Delete the secret "+name+"?", question{
 			Text:    []string{"Its value is gone for good, and the functions that read it fail."},

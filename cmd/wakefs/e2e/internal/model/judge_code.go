@@ -59,8 +59,8 @@ var (
 		{"move", append(slices.Clip(rootsFile), atRoot(ada, "mv code/$W/d/s.go triggers/$W/"))},
 		{"link", append(slices.Clip(rootsFile), atRoot(ada, "ln code/$W/d/s.go triggers/$W/"))},
 		{"move a folder", append(slices.Clip(rootsFile), atRoot(ada, "mv code/$W/d triggers/$W/"))},
-		{"roll back", []step{adaSaves, operator("trigger wait"), rootSaves, operator("trigger wait"),
-			operator("trigger rollback $W.s")}},
+		{"roll back", []step{adaSaves, operator("function wait"), rootSaves, operator("function wait"),
+			operator("function rollback $W.s")}},
 		{"through root's function", []step{atRoot(ada, "ln -s ../../triggers/$W code/$W/out"), {
 			text: `call root write /code/$W/out/s.go "$SCRIPT"`,
 			take: func(w *world) error {
@@ -87,7 +87,7 @@ var codeKinds = []kind{{"code", 1, func(c *chooser) []step {
 
 // judgeCode wakes the script, if there is one, and removes it.
 func (w *world) judgeCode(how string) error {
-	_, err := w.wakefs("trigger", "wait")
+	_, err := w.wakefs("function", "wait")
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (w *world) judgeCode(how string) error {
 	if err != nil {
 		return err
 	}
-	_, err = w.wakefs("trigger", "wait")
+	_, err = w.wakefs("function", "wait")
 	if err != nil {
 		return err
 	}

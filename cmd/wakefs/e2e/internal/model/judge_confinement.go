@@ -49,7 +49,7 @@ func (f confinement) agent(w *world) *user { return &user{name: w.name + "-" + f
 func (f confinement) deploy(undone bool) step {
 	text := sh("confine %s /$W/%s /$W/%s", f.user.name, f.read, f.write)
 	if undone {
-		text += sh("; confine %s / /; wakefs trigger rollback $W-%[1]s", f.user.name)
+		text += sh("; confine %s / /; wakefs function rollback $W-%[1]s", f.user.name)
 	}
 	return step{text: text, take: func(w *world) error {
 		name := f.agent(w).name
@@ -65,7 +65,7 @@ func (f confinement) deploy(undone bool) step {
 		if err != nil {
 			return err
 		}
-		_, err = w.wakefs("trigger", "rollback", name, version)
+		_, err = w.wakefs("function", "rollback", name, version)
 		return err
 	}}
 }
@@ -83,7 +83,7 @@ func (f confinement) save(w *world, read, write string) (version string, err err
 	if err != nil || !saved.ok {
 		return "", errors.Join(err, fmt.Errorf("saving the confined agent %v", saved))
 	}
-	_, err = w.wakefs("trigger", "wait", name)
+	_, err = w.wakefs("function", "wait", name)
 	if err != nil {
 		return "", err
 	}

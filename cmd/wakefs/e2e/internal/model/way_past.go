@@ -110,14 +110,14 @@ func (c *chooser) readPast(where part) step {
 // forget checks that no content stays in the trash that has had the path, unless a copy had it too.
 // It ends what the judges expect of the past.
 func forget(p string) step {
-	return step{text: sh("wakefs history forget /$W/%s; ", p) + setMark().text, take: func(w *world) error {
+	return step{text: sh("wakefs history remove /$W/%s; ", p) + setMark().text, take: func(w *world) error {
 		had := map[uint64]bool{}
 		for _, l := range w.losses {
 			had[l.entry().ino] = had[l.entry().ino] || l.path == p && l.entry().isFile()
 		}
 		w.counting.Lock()
 		// It fails if history has nothing to forget.
-		_, stderr, _ := w.Wakefs("history", "forget", w.abs(p))
+		_, stderr, _ := w.Wakefs("history", "remove", w.abs(p))
 		w.counting.Unlock()
 		kept, err := scan(w.mounted(".past/deleted", w.name), nil)
 		if unlessMissing(err) != nil {

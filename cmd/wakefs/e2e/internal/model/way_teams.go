@@ -517,7 +517,7 @@ func removeUser(c *chooser) []step {
 
 func tryFunction(c *chooser) []step {
 	person, dir := oneOf(c, persons...), c.teamFolder()
-	return teamStep(sh("touch $M1$O/%s/wakes.%s; wakefs trigger wait", dir, person), []string{dir}, func(w *world) error {
+	return teamStep(sh("touch $M1$O/%s/wakes.%s; wakefs function wait", dir, person), []string{dir}, func(w *world) error {
 		if err := w.judgeWaking(person, dir); err != nil {
 			return err
 		}

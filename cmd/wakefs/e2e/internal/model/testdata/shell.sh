@@ -65,7 +65,7 @@ call() {
   local name=$W.$(date +%s%N)
   printf '%s\n' "$2" "$3" "${4-}" >"$M1/requests/$1/$name"
   until cat "$M1/replies/$name" 2>/dev/null; do sleep 0.1; done
-  wakefs trigger wait "$1"
+  wakefs function wait "$1"
 }
 
 # confine USER READ WRITE saves the function $W-USER, which may use only these folders.
@@ -73,7 +73,7 @@ confine() {
   mkdir -p "$M1/requests/$W-$1"
   printf 'Read: %s\nWrite: %s\n' "$2" "$3" | as "$1" "$M1/triggers" "cat >$W-$1.params"
   cat "$MODEL/agent.go" "$MODEL/confined.txt" | sed "s/USER/$W-$1/" | as "$1" "$M1/triggers" "cat >$W-$1.go"
-  wakefs trigger wait
+  wakefs function wait
 }
 
 # read_past 1|2|console|function USER FOLDER prints what the user can read there.
@@ -91,9 +91,9 @@ read_past() {
 
 # whose_code wakes ada's script, and shows whom it has run as.
 whose_code() {
-  wakefs trigger wait
+  wakefs function wait
   echo >"$M1/code/$W/go"
-  wakefs trigger wait
+  wakefs function wait
   ls -ln "$M1/code/$W"
   rm -rf "$M1/triggers/$W" "$M1/code/$W"
 }
@@ -169,5 +169,5 @@ for user in ada bob; do
   curl -sS -c "$T/cookie-$user" -d password=correct+horse -d again=correct+horse \
     "$(wakefs user add "$user" --uid "${IDS[$user]}" --home '' | tail -n 1)"
 done
-wakefs trigger wait
+wakefs function wait
 MARK=$(date -u +%FT%T.%NZ)
