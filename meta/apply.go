@@ -56,14 +56,10 @@ func (n *Node) applyUpToMark(batch []raftlog.Entry) (rest []raftlog.Entry, _ err
 				"index", l.Index, "term", d.term, "number", d.number)
 			continue
 		}
-		if err := n.fenceBefore(d.era); err != nil {
-			return nil, fmt.Errorf("%w: raising the format of the metadata: %w", kv.ErrIO, err)
-		}
 		id = next
 		n.stats.applied.Add(1)
 		// The leader validated its own entries of this term on exactly the state that precedes
-		// them, so it reuses the changes that it computed then. Any other entry either holds its
-		// changes or is executed.
+		// them, so it reuses the changes that it computed then. Any other entry is decoded.
 		if e := n.proposer.ownEntry(d.term, d.number, len(own)); e != nil {
 			n.stats.reused.Add(1)
 			e.resolveDurable(nil) // durability need not wait for the store
@@ -109,7 +105,7 @@ func (n *Node) applyUpToMark(batch []raftlog.Entry) (rest []raftlog.Entry, _ err
 	return rest, nil
 }
 
-// execute runs an entry's Txs.
+// execute runs the Txs of an entry that a single node of release 0.10.0 or earlier logged.
 func (n *Node) execute(changes *kv.Overlay, d *decodedEntry) ([]accepted, error) {
 	var out []accepted
 	for len(d.rest.B) > 0 && d.rest.Err == nil {

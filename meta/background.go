@@ -19,7 +19,6 @@ func (n *Node) startBackground() {
 	})
 	n.every(func() time.Duration { return 20 * n.opts.SessionTTL }, n.closeSuspended)
 	n.every(func() time.Duration { return time.Minute }, n.resumeQuotas)
-	n.every(func() time.Duration { return 10 * time.Second }, n.resumeUpgrade)
 	n.background.Go(func() { n.reaper.Run(n.ctx) })
 	n.background.Go(func() { n.collector.Run(n.ctx) })
 	n.background.Go(func() { n.keeper.Run(n.ctx) })

@@ -59,7 +59,7 @@ func (n *Node) withCheckpoint(use func(c *archive.Checkpoint) error) error {
 	}
 	c := archive.Copy{System: system, Taken: time.Unix(0, n.opts.Clock()).UTC(), Inodes: st.Inodes}
 	if c.Applied, err = n.checkpoint(dir); err == nil {
-		err = use(&archive.Checkpoint{Copy: c, Version: n.streamVersion(), Disk: n.dir.FS, Dir: dir})
+		err = use(&archive.Checkpoint{Copy: c, Disk: n.dir.FS, Dir: dir})
 	}
 	return errors.Join(err, disk.RemoveAll(n.dir.FS, dir))
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
@@ -353,6 +354,9 @@ func TestBackup(t *testing.T) {
 		n := openTest(t, to, nil)
 		if got := rootNames(t, n); got != "one two" {
 			t.Errorf("backup %d has %s", i, got)
+		}
+		if c, err := readApplied(n, state.GetCounters); err != nil || !c.Indexed() {
+			t.Errorf("backup %d is served in format %d: %v", i, c.Format, err)
 		}
 		closeNode(t, n)
 	}

@@ -78,11 +78,6 @@ func (p *proposer) servedTerm() (uint64, error) {
 // them already.
 func (p *proposer) submitRepair(term uint64, f *state.Findings) (*entry, []fs.Change, error) {
 	n := p.n
-	if n.dir != nil {
-		if err := n.dir.RaiseFormat(); err != nil {
-			return nil, nil, err
-		}
-	}
 	p.Lock()
 	defer p.Unlock()
 	if !p.leading || p.term != term {
@@ -95,9 +90,8 @@ func (p *proposer) submitRepair(term uint64, f *state.Findings) (*entry, []fs.Ch
 	if err != nil || delta.Len() == 0 {
 		return nil, nil, err
 	}
-	effects.Revised = true // no Tx expresses these changes
 	tx, v := &fs.Tx{}, outcome{delta: delta, effects: effects}
-	if err := p.encodeLocked(tx, &v); err != nil {
+	if err := n.checkLogSize(tx, delta); err != nil {
 		return nil, nil, err
 	}
 	e := p.enqueueLocked(tx, &v)

@@ -129,7 +129,7 @@ func (c *cluster) leader() *Node {
 }
 
 // converge waits until all nodes that are up have the same state. The leader reuses its validation,
-// while the others store the changes or, with Options.sendTxs, execute the Txs.
+// while the others store the changes.
 func (c *cluster) converge() {
 	c.t.Helper()
 	deadline := time.Now().Add(3 * time.Minute)
@@ -259,8 +259,7 @@ func TestExactlyOnceAcrossFailovers(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
 	rng := testkit.Rand(t)
-	// So that converge compares execution with validation.
-	c := newCluster(t, 3, func(o *Options) { o.sendTxs = true })
+	c := newCluster(t, 3, nil)
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	running, stop := context.WithCancel(ctx)

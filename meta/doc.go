@@ -13,6 +13,7 @@
 //   - Optimistic transactions of functions: speculation.go, readview.go.
 //   - Snapshots and the rest of history: history.go.
 //   - Life cycle: open.go, node.go, leadership.go, members.go.
+//   - Metadata of earlier releases: format.go.
 //   - Verification: check.go (invariants), digest.go (comparison of members).
 //
 // Each other mechanism is a package below internal, which sees the node through an interface at
@@ -47,9 +48,9 @@
 //
 // # Members
 //
-// In a cluster, entries carry the changes that a Tx makes, and followers store them without
-// executing it, so two releases cannot diverge over a rule. For the same reason a new member starts
-// from a raft snapshot, and never replays an old log.
+// Entries carry the changes that a Tx makes, and members store them without executing it, so two
+// releases cannot diverge over a rule. An old log may hold Txs, so a new member starts from a raft
+// snapshot.
 //
 // To compare members, the leader commits a marker, and each hashes its store as of that entry. A
 // member that differs refuses entries until it gets a raft snapshot that covers its whole log, so

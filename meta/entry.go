@@ -14,13 +14,12 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
-// An entry of the raft log is a batch of Txs, encoded as
+// An entry of the raft log has the combined changes of a batch of Txs, encoded as
 //
 //	format (1 byte)
 //	term of the leader that validated the Txs (varint)
 //	number of the entry within that term, from 1 (varint)
-//	for entryTxs: the Txs, framed (see fs.Tx)
-//	for entryChanges: their combined changes, in key order. For each key:
+//	for each key, in key order:
 //	    length of the prefix that it shares with the previous key (varint)
 //	    the rest of the key (length as varint, bytes)
 //	    0 if it is deleted, or 1 and its value (length as varint, bytes)
@@ -29,33 +28,23 @@ import (
 // when its leader lost and regained the leadership, and was validated against the wrong state.
 // Every member skips it, and also any entry whose number does not follow that of the previous one.
 //
-// If there are other members, entries hold changes. Two releases might execute a Tx differently and
-// diverge silently, and an older one could not execute a new operation at all. A single member
-// writes Txs, which are a quarter of the size.
+// Entries hold changes, and not the Txs, because two releases might execute a Tx differently. That
+// would make members diverge silently, or change what a crashed node had acknowledged.
 //
-// Each era adds entryKinds to the format, from the entry that begins it on. A member of an earlier
-// release stalls at such an entry, and so never leads over records that it would damage.
-const (
-	entryTxs     = 1
-	entryChanges = 2
-	entryKinds   = 2
-	newestEntry  = entryChanges + entryKinds*byte(indexedEra)
-)
+// The formats 2 and 4 are the same, from before metadata format 5. The formats 1, 3 and 5 have the
+// Txs, framed, in place of the changes. Single nodes of releases up to 0.10.0 wrote those.
+const entryFormat = 6
 
 // entry is a batch of accepted Txs on its way into the log. The proposer's lock guards the first
 // group of fields until the entry is in flight. They are then immutable until it is applied.
 type entry struct {
 	term    uint64
 	number  uint64
-	data    []byte // in the format entryTxs until it is dispatched
-	size    int    // bytes of the Txs in data
-	changed int    // the kv.Overlay.Size of their changes
+	data    []byte // the encoded entry, once it is dispatched
+	changed int    // the kv.Overlay.Size of the changes of its Txs
 	queued  int    // the bytes that they count towards Options.Queue
 	cost    int64  // the memory that it takes, if it has a large Tx
 	txs     []accepted
-	// changesOnly is set if the entry has changes that no Tx expresses, as a repair does, or none
-	// that every reader of the log could execute.
-	changesOnly bool
 
 	// Always guarded by the proposer's lock.
 	created, sent    time.Time
@@ -84,19 +73,14 @@ type accepted struct {
 }
 
 func newEntry(term, number uint64) *entry {
-	e := &entry{term: term, number: number, created: time.Now(), done: make(chan struct{}), durable: make(chan struct{})}
-	e.data = append(e.data, entryTxs)
-	e.data = fs.AppendUint(e.data, term)
-	e.data = fs.AppendUint(e.data, number)
-	return e
+	return &entry{term: term, number: number, created: time.Now(), done: make(chan struct{}), durable: make(chan struct{})}
 }
 
 // isFull reports whether the entry takes no more Txs.
-func (e *entry) isFull() bool { return len(e.data) >= maxEntry || e.changed > largeTx }
+func (e *entry) isFull() bool { return e.changed >= maxEntry }
 
-// encodeAsChanges re-encodes the entry in the format entryChanges, unless that would exceed limit
-// bytes. That happens only if a member was added after a large Tx had been accepted.
-func (e *entry) encodeAsChanges(limit int) {
+// encode sets the entry's data from the changes of its Txs.
+func (e *entry) encode() {
 	all := e.txs[0].delta
 	if len(e.txs) > 1 {
 		all = kv.NewOverlay(nil)
@@ -104,19 +88,19 @@ func (e *entry) encodeAsChanges(limit int) {
 			all.Adopt(e.txs[i].delta)
 		}
 	}
-	size := all.Size()
-	if e.cost > 0 {
-		size = encodedSize(all)
-		if size > limit {
-			return
-		}
-	}
+	e.data = encodeEntry(entryID{e.term, e.number}, all)
+}
 
+func encodeEntry(id entryID, changes *kv.Overlay) []byte {
+	size := changes.Size() // an upper bound
+	if size > largeTx {
+		size = encodedSize(changes)
+	}
 	b := make([]byte, 0, 1+2*binary.MaxVarintLen64+size)
-	b = append(b, e.data[0]-entryTxs+entryChanges)
-	b = fs.AppendUint(b, e.term)
-	b = fs.AppendUint(b, e.number)
-	e.data = appendChanges(b, all)
+	b = append(b, entryFormat)
+	b = fs.AppendUint(b, id.term)
+	b = fs.AppendUint(b, id.number)
+	return appendChanges(b, changes)
 }
 
 func appendChanges(b []byte, changes *kv.Overlay) []byte {
@@ -208,8 +192,7 @@ func (e *entry) resolveDurable(err error) {
 // decodedEntry is an entry whose header has been decoded.
 type decodedEntry struct {
 	term, number uint64
-	changes      bool // rest holds changes, not Txs
-	era          era
+	changes      bool       // rest holds changes, not Txs
 	rest         fs.Decoder // not decoded yet
 }
 
@@ -217,12 +200,12 @@ func decodeEntry(b []byte) (decodedEntry, error) {
 	if len(b) == 0 {
 		return decodedEntry{}, errors.New("log entry is empty")
 	}
-	if b[0] < entryTxs || b[0] > newestEntry {
+	if b[0] == 0 || b[0] > entryFormat {
 		return decodedEntry{}, fmt.Errorf("log entry has format %d, from a newer release; this one reads up to %d",
-			b[0], newestEntry)
+			b[0], entryFormat)
 	}
 	d := fs.Decoder{B: b[1:]}
-	e := decodedEntry{term: d.Uint(), number: d.Uint(), changes: !holdsTxs(b), era: era((b[0] - entryTxs) / entryKinds)}
+	e := decodedEntry{term: d.Uint(), number: d.Uint(), changes: !holdsTxs(b)}
 	e.rest = d
 	return e, d.Err
 }
@@ -230,7 +213,7 @@ func decodeEntry(b []byte) (decodedEntry, error) {
 // holdsTxs reports whether an encoded entry holds Txs. What a Tx does depends on the release that
 // executes it, so such an entry should not be sent to another member.
 func holdsTxs(data []byte) bool {
-	return len(data) > 0 && data[0] <= newestEntry && data[0]%entryKinds == entryTxs
+	return len(data) > 0 && data[0] < entryFormat && data[0]%2 == 1
 }
 
 // wait waits until the entry is applied, or returns the error with which it was lost.

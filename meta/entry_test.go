@@ -26,7 +26,7 @@ func dump(o *kv.Overlay) string {
 	return b.String()
 }
 
-// TestEntryChanges pins the format entryChanges, which existing logs contain.
+// TestEntryChanges pins the format of an entry, which existing logs contain.
 func TestEntryChanges(t *testing.T) {
 	first, second := kv.NewOverlay(nil), kv.NewOverlay(nil)
 	first.Set([]byte("inode 1"), []byte("old"))
@@ -36,8 +36,8 @@ func TestEntryChanges(t *testing.T) {
 	second.Set([]byte("name"), nil)
 	e := newEntry(7, 300)
 	e.txs = []accepted{{delta: first}, {delta: second}}
-	e.encodeAsChanges(maxTxBytes)
-	const golden = "\x02\x07\xac\x02" +
+	e.encode()
+	const golden = "\x06\x07\xac\x02" +
 		"\x00\x07inode 1\x01\x03new" +
 		"\x07\x012\x01\x04file" +
 		"\x07\x013\x00" +
@@ -84,40 +84,14 @@ func FuzzEntry(f *testing.F) {
 	})
 }
 
-// TestObjectsAreLoggedAsChanges checks that release 0.2.0 could replay the log of a single node.
-func TestObjectsAreLoggedAsChanges(t *testing.T) {
+// TestSingleNodeLogsChanges checks that no later release has to execute a Tx as this one does.
+func TestSingleNodeLogsChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, log := nodeWithHeldLog(t, Options{OldFormat: true})
-		m := openSession(t, n, "a")
-		tx := createTx(t, m, fs.RootIno, "")
-		if format := log.formatOf(t, m, tx); format != entryTxs {
-			t.Errorf("the entry of a file without a name has format %d", format)
-		}
-
-		publish := &fs.Publish{Ino: tx.Ops[0].(*fs.Create).Ino, Parent: fs.RootIno, Name: "f"}
-		if format := log.formatOf(t, m, &fs.Tx{Ops: []fs.Op{publish}}); format != entryChanges {
-			t.Errorf("the entry has format %d", format)
+		n, log := nodeWithHeldLog(t, Options{})
+		mustCreate(t, openSession(t, n, "a"), "f", fs.Committed)
+		synctest.Wait()
+		if holdsTxs([]byte{log.format}) {
+			t.Errorf("the entry has format %d", log.format)
 		}
 	})
-}
-
-// TestRevisedRuleIsLoggedAsChanges checks that release 0.4.0 could replay the log of a single node.
-func TestRevisedRuleIsLoggedAsChanges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n, log := nodeWithHeldLog(t, Options{History: true})
-		purge := &fs.Tx{Ops: []fs.Op{&fs.Purge{Ino: fs.RootIno}}}
-		if format := log.formatOf(t, openSession(t, n, "a"), purge); format%entryKinds != entryChanges%entryKinds {
-			t.Errorf("the entry has format %d", format)
-		}
-	})
-}
-
-// formatOf commits a Tx, and returns the format in which the log has received it.
-func (l *heldLog) formatOf(t *testing.T, m fs.Meta, tx *fs.Tx) byte {
-	t.Helper()
-	if _, err := m.Propose(t.Context(), tx, fs.Committed); err != nil {
-		t.Fatal(err)
-	}
-	synctest.Wait()
-	return l.format
 }

@@ -81,7 +81,7 @@ func stillThere[T cmp.Ordered](before, now []T, first bool) []T {
 }
 
 // EraseGarbage has rewrite empty every stripe that has bytes which nothing refers to, and then
-// deletes all dead stripes. It returns how many were rewritten. It needs format 5.
+// deletes all dead stripes. It returns how many were rewritten.
 func (n *Node) EraseGarbage(ctx context.Context, rewrite func(context.Context, []fs.Victim) error) (stripes int, err error) {
 	c, err := readApplied(n, state.GetCounters)
 	for after := fs.StripeID(0); after < c.NextStripe && err == nil; {

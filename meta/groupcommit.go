@@ -181,13 +181,11 @@ func (p *proposer) dispatchLocked() {
 		}
 		p.inFlight = append(p.inFlight, e)
 		p.n.stats.entries.Add(1)
-		e.sent, p.lastSize = now, min(e.size, maxEntry)
+		e.sent = now
 		if e.cost > 0 {
 			p.n.pausePlacerFor(e)
 		}
-		if e.changesOnly || p.sharesChanges() {
-			e.encodeAsChanges(p.n.opts.maxTxBytes)
-		}
+		e.encode()
 		switch {
 		case !p.n.log.SoleVoter():
 			p.n.log.Append(e.data)

@@ -221,9 +221,6 @@ func (svc *service) auditSnapshots(ctx context.Context, tx *fs.Tx) {
 
 // admitHistory is called for a valid Tx before it is accepted, with the proposer's lock held.
 func (n *Node) admitHistory(s *session, tx *fs.Tx, effects *state.Effects) error {
-	if needs := eraOfEffects(effects); needs != plainEra {
-		return n.fenceBefore(needs)
-	}
 	if effects.KeptFor == 0 || s == nil || !n.log.DiskFull() {
 		return nil
 	}

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -16,7 +14,6 @@ import (
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/meta/internal/history"
 	"github.com/wakefs/wakefs/meta/internal/kv"
-	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
@@ -370,59 +367,6 @@ func TestFullMetadataDiskNamesTheSnapshot(t *testing.T) {
 	})
 }
 
-// TestHistoryFencesOldReleases checks that starting history, and then the upgrade, mark every
-// member's directory, log entries and backups, and that nothing is marked before.
-func TestHistoryFencesOldReleases(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { o.OldFormat = true })
-	format := func(dir string) string {
-		b, err := os.ReadFile(filepath.Join(dir, "FORMAT"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return strings.TrimSpace(string(b))
-	}
-	check := func(wantFormat string, version raftsnap.Version, restoredFormat string) {
-		t.Helper()
-		c.converge()
-		for i, dir := range c.dirs {
-			var backup bytes.Buffer
-			if err := c.node(i).Backup(t.Context(), &backup); err != nil {
-				t.Fatal(err)
-			}
-			line, stream, _ := strings.Cut(backup.String(), "\n")
-			restored := filepath.Join(t.TempDir(), "meta")
-			if _, err := RestoreBackup(restored, &backup); err != nil {
-				t.Fatal(err)
-			}
-			if format(dir) != wantFormat || format(restored) != restoredFormat || stream[7] != byte(version) ||
-				!strings.Contains(line, fmt.Sprintf(`"version":%d`, version)) {
-				t.Errorf("member %d has format %s; its backup begins with %s and %q, and restores to format %s",
-					i, format(dir), line, stream[:8], format(restored))
-			}
-		}
-	}
-	k := c.client("a")
-	if _, err := k.propose(t.Context(), &fs.Snapshot{Name: "s"}); !errors.Is(err, fs.KindUnsupported) {
-		t.Errorf("a snapshot before history was started: %v", err)
-	}
-	check("3", raftsnap.Plain, "2")
-	if _, err := k.propose(t.Context(), &fs.SetHistory{Mode: fs.HistoryOn}); err != nil {
-		t.Fatal(err)
-	}
-	// A follower raises its format only for an entry of the new kinds.
-	check("4", raftsnap.History, "4")
-	c.stop(0)
-	if err := os.WriteFile(filepath.Join(c.dirs[0], "FORMAT"), []byte("?"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	c.start(0)
-	check("4", raftsnap.History, "4")
-	if _, err := k.propose(t.Context(), &fs.Upgrade{}); err != nil {
-		t.Fatal(err)
-	}
-	check("5", raftsnap.Indexed, "5")
-}
-
 // TestSpeculationLeavesThePast checks that a function's own changes do not show in a snapshot.
 func TestSpeculationLeavesThePast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -444,28 +388,6 @@ func TestSpeculationLeavesThePast(t *testing.T) {
 		h.must(err)
 		if now, err := h.m.GetAttr(t.Context(), f.Ino); err != nil || old.Size != fileSize || now.Used != fileSize {
 			t.Errorf("the file had %d bytes, and has %d now: %v", old.Size, now.Used, err)
-		}
-	})
-}
-
-// TestUpgradeCountsQuotasAnew has a file that format 4 does not count, because its newest name lies
-// outside the quota.
-func TestUpgradeCountsQuotasAnew(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := &historyNode{t: t, Node: memory(t, Options{History: true, OldFormat: true})}
-		h.m = openSession(t, h.Node, "a")
-		dir, _, err := h.m.Alloc(t.Context())
-		h.must(err)
-		file, _, err := h.m.Alloc(t.Context())
-		h.must(err)
-		h.propose(&fs.Create{Parent: fs.RootIno, Name: "d", Ino: dir, Mode: fs.ModeDir})
-		h.must(h.SetQuota(t.Context(), fs.SetQuota{Dir: dir, MaxFiles: 9}))
-		h.propose(&fs.Create{Parent: dir, Name: "f", Ino: file, Mode: fs.ModeRegular},
-			&fs.Link{Ino: file, Parent: fs.RootIno, Name: "l"})
-		h.must(h.Upgrade(t.Context()))
-		list, err := h.Quotas(t.Context(), "")
-		if want := (fs.Quota{Dir: dir, MaxFiles: 9, Files: 1}); err != nil || len(list) != 1 || list[0].Quota != want {
-			t.Errorf("%+v, %v", list, err)
 		}
 	})
 }

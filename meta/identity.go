@@ -23,11 +23,10 @@ func (n *Node) openingTx(c *state.Counters) (*fs.Tx, error) {
 		System: fs.SystemID(hex.EncodeToString(b[:16])),
 		Stripe: idalloc.FirstStripe(n.opts.Clock(), binary.BigEndian.Uint64(b[16:])),
 	}}}
-	isNew := c.NextSession == 1
-	if isNew && !n.opts.OldFormat {
+	if isNew(c) {
 		tx.Ops = append(tx.Ops, &fs.Upgrade{})
 	}
-	if isNew && n.opts.History && c.History.Mode == fs.HistoryNever {
+	if isNew(c) && n.opts.History && c.History.Mode == fs.HistoryNever {
 		tx.Ops = append(tx.Ops, &fs.SetHistory{Mode: fs.HistoryOn, MinAge: int64(DefaultMinAge)})
 	}
 	return tx, nil

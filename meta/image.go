@@ -10,7 +10,6 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/archive"
 	"github.com/wakefs/wakefs/meta/internal/history"
 	"github.com/wakefs/wakefs/meta/internal/kv"
-	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 	"github.com/wakefs/wakefs/meta/internal/state"
 )
 
@@ -79,7 +78,7 @@ func Adopt(to string, d disk.FS, dir string, a *Adoption) error {
 	if err != nil {
 		return err
 	}
-	c := archive.Checkpoint{Version: raftsnap.Indexed, Disk: d, Dir: dir}
+	c := archive.Checkpoint{Disk: d, Dir: dir}
 	c.Applied, err = storedIndex(store)
 	batch := store.NewBatch()
 	if err == nil {

@@ -51,20 +51,18 @@ func (p *proposer) changeLimitLocked(tx *fs.Tx) int {
 	return txmemory.ChangeLimit(tx, p.n.txCapacity()-p.largeCost)
 }
 
-// checkLogSizeLocked refuses a Tx that does not fit into a log entry.
-func (p *proposer) checkLogSizeLocked(tx *fs.Tx, v *outcome) error {
-	size := len(v.encoded)
-	if p.needsChangesLocked(&v.effects) || p.sharesChanges() {
-		size = v.delta.Size() // an upper bound
-		if size > p.n.opts.maxTxBytes {
-			size = encodedSize(v.delta)
-		}
+// checkLogSize refuses a Tx whose changes do not fit into a log entry.
+func (n *Node) checkLogSize(tx *fs.Tx, changes *kv.Overlay) error {
+	limit := n.opts.maxTxBytes
+	if changes.Size() <= limit { // an upper bound
+		return nil
 	}
-	if size <= p.n.opts.maxTxBytes {
+	size := encodedSize(changes)
+	if size <= limit {
 		return nil
 	}
 	return tooLarge(tx, "the change takes %s of metadata, and the limit is %s",
-		humanize.IBytes(uint64(size)), humanize.IBytes(uint64(p.n.opts.maxTxBytes)))
+		humanize.IBytes(uint64(size)), humanize.IBytes(uint64(limit)))
 }
 
 // prefetchChunk is how many preconditions are prefetched while the store cannot be written. A Tx

@@ -138,7 +138,7 @@ func TestApplySkipsEntriesBehindHole(t *testing.T) {
 		e := newEntry(c.term, c.number)
 		e.txs = []accepted{{delta: statestore.NewMem().Begin()}}
 		e.txs[0].delta.Set(key, []byte("x"))
-		e.encodeAsChanges(maxTxBytes)
+		e.encode()
 		if err := n.apply([]raftlog.Entry{{Index: uint64(i + 1), Term: c.term, Data: e.data}}); err != nil {
 			t.Fatal(err)
 		}
@@ -171,7 +171,7 @@ func TestNewMemberStartsFromSnapshot(t *testing.T) {
 		if err := errors.Join(leader.WAL.GetLog(snapshot, &last), leader.WAL.GetLog(snapshot+1, &next)); err != nil {
 			t.Fatal(err)
 		}
-		if next.Data[0] != newestEntry {
+		if next.Data[0] != entryFormat {
 			t.Error("the new member is sent Txs to execute")
 		}
 		for term, want := range map[uint64]bool{last.Term: true, last.Term + 1: false} {

@@ -14,7 +14,7 @@ import (
 
 // Open opens or creates the node in o.Dir. It does not wait for a leader; a single voter elects
 // itself at once (see WaitLeader). Errors: KindUnavailable (the directory is in use), KindInvalid
-// (it was written by a newer release), KindCorrupt.
+// (it was written by a newer release), KindNoSpace (see format.go), KindCorrupt.
 func Open(o Options) (*Node, error) {
 	o = o.withDefaults()
 	if err := o.validate(); err != nil {
@@ -24,10 +24,10 @@ func Open(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := openNode(o, dir, (*raftlog.Log).Start)
+	n, err := openNode(o, dir, (*Node).claimDirectory, (*Node).startLog)
 	if kv.Damaged(err) {
 		if err = disk.WriteFile(dir.FS, datadir.DamagedMarker, nil); err == nil {
-			n, err = openNode(o, dir, (*raftlog.Log).Start)
+			n, err = openNode(o, dir, (*Node).claimDirectory, (*Node).startLog)
 		}
 	}
 	if err != nil {
@@ -37,6 +37,8 @@ func Open(o Options) (*Node, error) {
 	n.startBackground()
 	return n, nil
 }
+
+func (n *Node) startLog() error { return n.raft.Start() }
 
 func kindOf(err error) fs.Kind {
 	var e *fs.Error
@@ -58,9 +60,10 @@ func Exists(path string) bool { return datadir.Exists(path) }
 // ever return with its old directory, or there would be two file systems with the same ID.
 //
 // Errors: KindUnavailable (the directory is in use), KindNotFound (it has no metadata),
-// KindCorrupt.
+// KindNoSpace (see format.go), KindCorrupt.
 func Promote(o Options) error {
-	return withClosedDir("promote metadata", o, (*raftlog.Log).RecoverAsSoleVoter)
+	promote := func(n *Node) error { return n.raft.RecoverAsSoleVoter() }
+	return withClosedDir("promote metadata", o, (*Node).claimDirectory, promote)
 }
 
 // LogEnd describes the last entry that a member has stored.
@@ -69,15 +72,15 @@ type LogEnd = raftlog.End
 // ReadLogEnd returns the last entry in the directory o.Dir, by which the member to promote is
 // chosen. It has the same errors as Promote.
 func ReadLogEnd(o Options) (end LogEnd, err error) {
-	err = withClosedDir("inspect metadata", o, func(l *raftlog.Log) (err error) {
-		end, err = l.ReadEnd()
+	err = withClosedDir("inspect metadata", o, func(n *Node) (err error) {
+		end, err = n.raft.ReadEnd()
 		return err
 	})
 	return end, err
 }
 
-// withClosedDir opens the directory of a node that is not running, and calls use with its log.
-func withClosedDir(op string, o Options, use func(*raftlog.Log) error) error {
+// withClosedDir opens the directory of a node that is not running, and takes some steps.
+func withClosedDir(op string, o Options, steps ...func(*Node) error) error {
 	o.Streams, o.Transport, o.Join = nil, nil, false
 	o = o.withDefaults()
 	if !Exists(o.Dir) {
@@ -87,7 +90,7 @@ func withClosedDir(op string, o Options, use func(*raftlog.Log) error) error {
 	if err != nil {
 		return err
 	}
-	n, err := openNode(o, dir, use)
+	n, err := openNode(o, dir, steps...)
 	if err != nil {
 		return errors.Join(fs.E(op, kindOf(err), o.Dir, err), dir.Close())
 	}
@@ -96,8 +99,8 @@ func withClosedDir(op string, o Options, use func(*raftlog.Log) error) error {
 	return errors.Join(n.store.Close(), dir.Close())
 }
 
-// openNode opens the store, brings it up to the newest raft snapshot, and calls start with the log.
-func openNode(o Options, dir *datadir.Dir, start func(*raftlog.Log) error) (_ *Node, err error) {
+// openNode opens the store, brings it up to the newest raft snapshot, and takes some steps.
+func openNode(o Options, dir *datadir.Dir, steps ...func(*Node) error) (_ *Node, err error) {
 	if err := datadir.RecoverReplace(dir.FS, "state"); err != nil {
 		return nil, err
 	}
@@ -124,11 +127,11 @@ func openNode(o Options, dir *datadir.Dir, start func(*raftlog.Log) error) (_ *N
 	}
 	n := newNode(o, store)
 	n.dir, n.storeConfig = dir, storeConfig
-	snaps.Version = n.streamVersion
 	n.raft = raftlog.New(o.raftConfig(), raftHost{n}, dir, snaps, ballast)
 	n.log = n.raft
-	for _, step := range []func() error{n.loadPosition, n.raft.CatchUp, n.format, func() error { return start(n.raft) }} {
-		if err := step(); err != nil {
+	catchUp := func(n *Node) error { return n.raft.CatchUp() }
+	for _, step := range append([]func(*Node) error{(*Node).loadPosition, catchUp, (*Node).format}, steps...) {
+		if err := step(n); err != nil {
 			// Close n.store, because a restore may have replaced store.
 			return nil, errors.Join(err, n.store.Close())
 		}

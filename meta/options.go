@@ -24,7 +24,7 @@ type Options struct {
 	Disk disk.FS
 	// Name is the node's name among the members. The default is "meta". A node that joins needs a
 	// name that no member has ever had. An existing directory keeps its name, which is "meta" for
-	// one from the first release; see Node.Name.
+	// one from release 0.1.0; see Node.Name.
 	Name string
 	// Streams connects the members, and lets a single node grow into a cluster. If it is nil,
 	// Transport is used.
@@ -69,10 +69,8 @@ type Options struct {
 	// KeepDead is how long the shards of a dead stripe are retained, space permitting, so that
 	// older copies of the metadata remain usable. By default they are deleted at once.
 	KeepDead time.Duration
-	// History starts history in a new file system. Earlier releases cannot serve or join it then.
+	// History starts history in a new file system.
 	History bool
-	// OldFormat creates a new file system without format 5, as earlier releases did.
-	OldFormat bool
 	// SnapshotEvery is the interval between automatic snapshots. The default is 15 min.
 	SnapshotEvery time.Duration
 	// FixedPlacement turns off the management of placement groups, so that the caller can propose
@@ -86,8 +84,8 @@ type Options struct {
 	// TxMemory is the memory for transactions, in bytes. The leader refuses one that needs more
 	// than any member has. By default there is no limit.
 	TxMemory int64
-	// Queue limits the encoded size of the Txs that are accepted but not applied, in bytes. Their
-	// changes may take four times as much. The default is 16 MiB.
+	// Queue limits the size of the changes that are accepted but not applied, in bytes. The default
+	// is 16 MiB.
 	Queue int
 	// Retention is the minimum number of log entries kept behind a raft snapshot, unless the disk
 	// is short of space. The default is 64.
@@ -130,7 +128,6 @@ type Options struct {
 
 	maxTxBytes  int  // for tests: it replaces the constant
 	holdFolders bool // for tests: they take the steps of expansions
-	sendTxs     bool // for tests: replicate Txs instead of changes, so that members execute them
 
 	diskTimeout time.Duration // see raftlog.Config.DiskTimeout
 	beforeSync  func()        // see raftlog.Config.BeforeSync

@@ -34,8 +34,8 @@ func (e entryID) follows(previous entryID) bool {
 	return e.number == 1 || previous == entryID{} || e == entryID{previous.term, previous.number + 1}
 }
 
-// putEntryID records which entry was applied last. The record includes the index, so that it can be
-// recognized as stale after an older release has applied entries without updating it.
+// putEntryID records which entry was applied last. The record includes the index, by which it is
+// recognized as stale in a store to which an earlier release applied entries without updating it.
 func putEntryID(v kv.View, index uint64, id entryID) {
 	v.Set(state.LastEntryKey, fs.AppendUint(fs.AppendUint(fs.AppendUint(nil, index), id.term), id.number))
 }
@@ -66,9 +66,6 @@ func (n *Node) loadPosition() error {
 	}
 	id, err := storedEntryID(n.store)
 	if err != nil {
-		return err
-	}
-	if err := n.fenceForStore(); err != nil {
 		return err
 	}
 	n.applied.Store(index)

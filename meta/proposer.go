@@ -2,7 +2,6 @@ package meta
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,14 +13,10 @@ import (
 )
 
 const (
-	// maxEntry is the encoded size at which an entry takes no more Txs, in bytes.
-	maxEntry = 512 << 10
-	// largeTx is the size of a Tx, or of its changes, above which it gets an entry of its own, in
-	// bytes. An entry takes no more Txs either once their changes exceed it.
+	// maxEntry is the size of its changes at which an entry takes no more Txs, in bytes.
+	maxEntry = 1 << 20
+	// largeTx is the size of its changes above which a Tx gets an entry of its own, in bytes.
 	largeTx = 4 << 20
-	// changesPerTx is how many bytes of changes count as one byte of a Tx towards Options.Queue. A
-	// short Tx that copies a file can have megabytes of them.
-	changesPerTx = 4
 )
 
 // proposer validates Txs on the leader in order of arrival, and batches them into log entries. Its
@@ -35,19 +30,16 @@ type proposer struct {
 	term    uint64
 	gen     pending.Gen // the last accepted Tx
 	number  uint64      // the last entry's number in this term
-	era     era         // perhaps begun by a Tx that is only accepted
 
 	queue     []*entry // not dispatched yet; the last one is open for more Txs
 	inFlight  []*entry // dispatched but not applied, oldest first
 	bytes     int      // the entry.queued of queue and inFlight
 	room      chan struct{}
-	largeCost int64  // the memory that the large ones among them take; see large.go
-	encoded   []byte // scratch for a Tx
+	largeCost int64 // the memory that the large ones among them take; see large.go
 
-	group    groupCommit
-	lastSize int         // size of the last dispatched entry, to preallocate the next
-	timer    *time.Timer // calls onTimer
-	due      time.Time   // when the timer fires; zero if it is not armed
+	group groupCommit
+	timer *time.Timer // calls onTimer
+	due   time.Time   // when the timer fires; zero if it is not armed
 
 	views     readViews
 	allowance allowance
@@ -79,11 +71,8 @@ type outcome struct {
 	result  fs.Result
 	effects state.Effects
 	foreign pending.Gen // see pending.View.Foreign
-	encoded []byte      // the Tx; valid until the next one is encoded
 	crowded bool        // it has failed for lack of memory, of which earlier Txs hold some
 }
-
-func (v *outcome) isLarge() bool { return max(len(v.encoded), v.delta.Size()) > largeTx }
 
 // run executes a Tx on a private overlay of the accepted state. The caller holds the lock.
 func (p *proposer) run(tx *fs.Tx) (outcome, error) {
@@ -102,31 +91,11 @@ func (p *proposer) run(tx *fs.Tx) (outcome, error) {
 	return outcome{delta: delta, result: result, effects: effects, foreign: v.Foreign()}, err
 }
 
-// needsChangesLocked reports whether a Tx with these effects must be logged as its changes, because
-// an earlier release may still open the log.
-func (p *proposer) needsChangesLocked(effects *state.Effects) bool {
-	unknownToFormat := max(p.era, eraOfEffects(effects)) == plainEra && effects.Objects
-	return unknownToFormat || effects.Revised
-}
-
-// sharesChanges reports whether all entries hold changes, because other members read them.
-func (p *proposer) sharesChanges() bool { return !p.n.log.SoleMember() && !p.n.opts.sendTxs }
-
-// encodeLocked encodes a validated Tx for enqueueLocked, or refuses one that is too large for the
-// log.
-func (p *proposer) encodeLocked(tx *fs.Tx, v *outcome) error {
-	v.encoded = tx.Append(p.encoded[:0])
-	if v.isLarge() {
-		return p.checkLogSizeLocked(tx, v)
-	}
-	p.encoded = v.encoded
-	return nil
-}
-
-// enqueueLocked adds an encoded Tx to the open entry and to the pending writes. A large Tx gets an
+// enqueueLocked adds a validated Tx to the open entry and to the pending writes. A large Tx gets an
 // entry of its own.
 func (p *proposer) enqueueLocked(tx *fs.Tx, v *outcome) *entry {
-	delta, effects, encoded, large := v.delta, v.effects, v.encoded, v.isLarge()
+	delta, effects := v.delta, v.effects
+	large := delta.Size() > largeTx
 	var e *entry
 	if len(p.queue) > 0 {
 		e = p.queue[len(p.queue)-1]
@@ -134,25 +103,16 @@ func (p *proposer) enqueueLocked(tx *fs.Tx, v *outcome) *entry {
 	if e == nil || e.isFull() || large {
 		p.number++
 		e = newEntry(p.term, p.number)
-		e.data = slices.Grow(e.data, p.lastSize)
 		p.queue = append(p.queue, e)
 	}
 	if large {
 		e.cost = txmemory.Cost(tx, delta.Size())
 		p.largeCost += e.cost
 	}
-	p.era = max(p.era, eraOfEffects(&effects))
-	e.data[0] = entryTxs + entryKinds*byte(p.era)
-	e.changesOnly = e.changesOnly || p.needsChangesLocked(&effects)
 	p.gen++
 	p.queued += effects.Queued
-	e.data = append(e.data, encoded...)
-	e.size += len(encoded)
 	e.changed += delta.Size()
-	queued := len(encoded)
-	if !large { // largeCost has the changes of a large one
-		queued = max(queued, delta.Size()/changesPerTx)
-	}
+	queued := min(delta.Size(), largeTx) // largeCost has the rest
 	e.queued += queued
 	p.bytes += queued
 	e.txs = append(e.txs, accepted{gen: p.gen, session: tx.Session, delta: delta, effects: effects})
@@ -239,11 +199,11 @@ func (p *proposer) drain(ctx context.Context) error {
 
 // begin starts accepting Txs for a term, with opening as the first. folders are the events that
 // are still to be expanded.
-func (p *proposer) begin(term uint64, era era, opening *fs.Tx, folders []fs.Invocation) error {
+func (p *proposer) begin(term uint64, opening *fs.Tx, folders []fs.Invocation) error {
 	p.Lock()
 	defer p.Unlock()
 	p.leading = true
-	p.term, p.gen, p.number, p.era = term, 0, 0, era
+	p.term, p.gen, p.number = term, 0, 0
 	p.n.mu.Lock()
 	p.n.mu.pending.Reset()
 	p.n.mu.serving = true

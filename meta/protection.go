@@ -10,7 +10,7 @@ import (
 )
 
 // Assess reports what the data survives if the disks in without are taken away. It is meant for
-// decisions that cannot be undone, and so reads every stripe instead of a cached census. Errors:
+// decisions that cannot be undone, and so waits for all accepted Txs. Errors:
 // KindNotLeader and KindUnavailable, after which the answer is unknown.
 func (n *Node) Assess(ctx context.Context, without ...fs.ServerID) (protection.Report, error) {
 	m, err := n.mapWithStatus()
@@ -19,7 +19,7 @@ func (n *Node) Assess(ctx context.Context, without ...fs.ServerID) (protection.R
 	}
 	var census []fs.CensusRow
 	err = n.scanState(ctx, func(r kv.Reader) (err error) {
-		census, err = state.CountStripes(r)
+		census, err = state.Census(r)
 		return err
 	})
 	if err != nil {

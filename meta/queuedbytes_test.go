@@ -50,7 +50,7 @@ func nodeWithHeldLog(t *testing.T, o Options) (*Node, *heldLog) {
 // TestQueueCountsChanges proposes short Txs with a megabyte of changes each while the disk hangs.
 func TestQueueCountsChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, log := nodeWithHeldLog(t, Options{Queue: 1 << 20})
+		n, log := nodeWithHeldLog(t, Options{Queue: 4 << 20})
 		m := openSession(t, n, "test")
 		table := inlineTable(t, m)
 		log.hold()
@@ -114,7 +114,7 @@ func TestApplyLimitsItsWrites(t *testing.T) {
 		e := newEntry(1, i)
 		e.txs = []accepted{{delta: kv.NewOverlay(nil)}}
 		e.txs[0].delta.Set([]byte{'n', byte(i)}, make([]byte, 1<<20))
-		e.encodeAsChanges(maxTxBytes)
+		e.encode()
 		batch = append(batch, raftlog.Entry{Index: i, Term: 1, Data: e.data})
 	}
 

@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"io"
@@ -28,6 +27,8 @@ func (h raftHost) Drain(ctx context.Context) error   { return h.n.proposer.drain
 func (h raftHost) AwaitDirectWrites()                { h.n.proposer.awaitDirectWrites() }
 func (h raftHost) Resume()                           { h.n.proposer.resume() }
 
+func (h raftHost) Prepare(term uint64) ([]byte, error) { return h.n.raiseStep(term) }
+
 func (h raftHost) Checkpoint(dir string) (uint64, error) {
 	h.n.stats.snapshots.Add(1)
 	return h.n.checkpoint(dir)
@@ -50,11 +51,7 @@ func (n *Node) checkpoint(dir string) (index uint64, err error) {
 func (n *Node) restore(r io.Reader) error {
 	n.restoring.Lock()
 	defer n.restoring.Unlock()
-	stream := bufio.NewReader(r)
-	if err := n.fenceBefore(eraOfStream(raftsnap.VersionOf(stream))); err != nil {
-		return err
-	}
-	if _, err := raftsnap.ReadStream(stream, n.dir.FS, "state.new"); err != nil {
+	if _, err := raftsnap.ReadStream(r, n.dir.FS, "state.new"); err != nil {
 		return errors.Join(err, disk.RemoveAll(n.dir.FS, "state.new"))
 	}
 	n.storeMu.Lock()

@@ -39,7 +39,7 @@ type diskSpace struct {
 }
 
 func (n *Node) diskSpace(m *fs.ClusterMap) (diskSpace, error) {
-	rows, err := n.census(false)
+	rows, err := n.Census()
 	return diskSpace{n, m, rows}, err
 }
 
@@ -97,7 +97,7 @@ func (n *Node) reclaiming(m *fs.ClusterMap, c *state.Counters) (bool, error) {
 	}
 	sum := state.SumCensus(s.rows)
 	worthCleaning := gc.WorthCleaning(sum.Garbage, sum.Bytes, true)
-	mayHide := c.Indexed() && sum.Shared > 0 && n.victims.MayFindMore()
+	mayHide := sum.Shared > 0 && n.victims.MayFindMore()
 	pending := n.victims.Busy() || n.reaper.AwaitsSessions()
 	return worthCleaning || sum.History > history.Crumbs || mayHide || pending, nil
 }
@@ -172,7 +172,7 @@ func (h backgroundHost) Space() (s history.Space, err error) {
 
 // Pinned implements history.Host.
 func (h backgroundHost) Pinned() (uint64, error) {
-	rows, err := h.n.census(false)
+	rows, err := h.n.Census()
 	return state.SumCensus(rows).History, err
 }
 

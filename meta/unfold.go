@@ -106,7 +106,7 @@ func (n *Node) unfold(ctx context.Context, x *expansion, entries uint32) (more b
 	}
 	next := x.events[len(x.events)-1]
 	x.step = &fs.Tx{Chain: next.Event.Chain, Ops: []fs.Op{&fs.Unfold{ID: next.ID, Entries: entries}}}
-	// A step is small in the log however much it writes, so Options.Queue does not slow it down.
+	// Options.Queue alone would let the steps run far ahead of the log.
 	wait := fs.Accepted
 	if p.queued >= unfoldEntries {
 		wait, p.queued = fs.Committed, 0

@@ -17,7 +17,7 @@ func (c *Checkpoint) WriteBackup(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	b, err := json.Marshal(copyRecord{Format: copyFormat, Version: c.Version, Copy: c.Copy})
+	b, err := json.Marshal(copyRecord{Format: copyFormat, Version: raftsnap.Newest, Copy: c.Copy})
 	if err != nil {
 		return err
 	}
@@ -25,7 +25,7 @@ func (c *Checkpoint) WriteBackup(ctx context.Context, w io.Writer) error {
 	if _, err := w.Write(append(b, '\n')); err != nil {
 		return err
 	}
-	return raftsnap.WriteStream(w, files, c.Applied, c.Version)
+	return raftsnap.WriteStream(w, files, c.Applied, raftsnap.Newest)
 }
 
 // RestoreBackup creates a metadata directory from the output of WriteBackup. Errors: KindExists,

@@ -66,16 +66,15 @@ func (r *copyRecord) check() error {
 // Checkpoint is a directory with the files of a state store, which do not change while it is used.
 type Checkpoint struct {
 	Copy
-	Version raftsnap.Version // also that of its copies and backups
-	Disk    disk.FS
-	Dir     string // on Disk
+	Disk disk.FS
+	Dir  string // on Disk
 }
 
 // Save copies the checkpoint to a data disk, at up to rate bytes per second (0 is unlimited), and
 // prunes old copies. It returns KindNoSpace if the copy would leave too little space for files.
 func (c *Checkpoint) Save(ctx context.Context, to disk.FS, rate int64) error {
 	s := copier{ctx: ctx, from: c.Disk, dir: c.Dir, to: to, rate: rate}
-	return s.save(c.Copy, c.Version)
+	return s.save(c.Copy)
 }
 
 // copier copies a checkpoint to one disk.
@@ -88,7 +87,7 @@ type copier struct {
 	buf  []byte
 }
 
-func (s *copier) save(c Copy, version raftsnap.Version) error {
+func (s *copier) save(c Copy) error {
 	files, _, err := raftsnap.ListFiles(s.from, s.dir)
 	if err != nil {
 		return err
@@ -123,7 +122,7 @@ func (s *copier) save(c Copy, version raftsnap.Version) error {
 	if err := s.to.MkdirAll(name + ".tmp"); err != nil {
 		return err
 	}
-	r := copyRecord{Format: copyFormat, Version: version, Copy: c}
+	r := copyRecord{Format: copyFormat, Version: raftsnap.Newest, Copy: c}
 	for _, f := range files {
 		to := path.Join(name+".tmp", f.Name)
 		got := copiedFile{Name: f.Name, Size: f.Size}

@@ -70,7 +70,7 @@ func (f *Found) Restore(dir string) error {
 			}
 			files = append(files, e)
 		}
-		return raftsnap.WriteStream(w, files, f.Applied, max(f.records[0].Version, raftsnap.Plain))
+		return raftsnap.WriteStream(w, files, f.Applied, max(f.records[0].Version, raftsnap.Oldest))
 	})
 }
 
@@ -93,8 +93,8 @@ func (c *Checkpoint) Install(dir string) error {
 	if err != nil {
 		return err
 	}
-	return install(dir, &copyRecord{Version: c.Version, Copy: c.Copy}, func(w io.Writer) error {
-		return raftsnap.WriteStream(w, files, c.Applied, c.Version)
+	return install(dir, &copyRecord{Version: raftsnap.Newest, Copy: c.Copy}, func(w io.Writer) error {
+		return raftsnap.WriteStream(w, files, c.Applied, raftsnap.Newest)
 	})
 }
 
@@ -151,12 +151,9 @@ func installIn(parent disk.FS, tmp string, c *copyRecord, stream func(io.Writer)
 	if err := sink.Close(); err != nil {
 		return err
 	}
-	format := datadir.SingleNodeFormat
-	switch c.Version {
-	case raftsnap.History:
-		format = datadir.HistoryFormat
-	case raftsnap.Indexed:
-		format = datadir.IndexedFormat
+	format := datadir.NewestFormat
+	if c.Version < raftsnap.Newest {
+		format = datadir.OldFormat // so that the node checks for room to raise it
 	}
 	return disk.WriteFile(parent, path.Join(tmp, "FORMAT"), fmt.Appendln(nil, format))
 }

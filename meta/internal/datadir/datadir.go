@@ -34,21 +34,15 @@ import (
 	"github.com/wakefs/wakefs/fs/disk/pebblefs"
 )
 
-// Versions of the directory's format, as stored in FORMAT. Format 1 had no Tx that begins a term,
-// and a release that reads only format 1 must not find one in the log.
+// Versions of the directory's format, as stored in FORMAT. They differ in what the log and the store
+// may hold, and not in the layout.
 const (
-	// SingleNodeFormat is the format of a new directory.
-	SingleNodeFormat = 2
-	// ChangesFormat allows log entries that hold changes instead of Txs. A directory is raised to
-	// it when the node gets other members, or when its state is repaired.
-	ChangesFormat = 3
-	// HistoryFormat is that of a file system whose history has been started. A release that does
-	// not know it would drop the records' transaction numbers, and keep no before-images.
-	HistoryFormat = 4
-	// IndexedFormat is that of a file system with indexes of its stripes. A release that does not
-	// know them would leave them stale.
-	IndexedFormat = 5
-	NewestFormat  = IndexedFormat
+	// NewestFormat is that of every directory in which this release has started a log.
+	NewestFormat = 5
+	// OldFormat is the last of the formats whose store must be raised.
+	OldFormat = 4
+	// membersFormat stands for membersMarker. Releases 0.2.0 to 0.10.0 wrote it without history.
+	membersFormat = 3
 )
 
 // Names of the marker files. Only their presence matters.
@@ -60,11 +54,11 @@ const (
 	DivergedMarker = "diverged"
 	// DamagedMarker exists if the store has corruption that could not be repaired in place.
 	DamagedMarker = "state.damaged"
-	// membersMarker stands for ChangesFormat in a directory of HistoryFormat.
+	// membersMarker exists if the node has ever had other members.
 	membersMarker = "had-members"
 )
 
-// DefaultName is the name of every node that founded a cluster under the first release.
+// DefaultName is the name of every node that founded a cluster under release 0.1.0.
 const DefaultName = "meta"
 
 // Dir is an open and locked data directory.
@@ -73,7 +67,7 @@ type Dir struct {
 	path string // for libraries that open files themselves; empty on a simulated disk
 	lock io.Closer
 
-	formatMu sync.Mutex // serializes the changes of FORMAT, so that none lowers it
+	membersMu sync.Mutex // serializes the writes of membersMarker
 }
 
 // Exists reports whether a directory holds metadata, in whatever condition.
@@ -118,9 +112,8 @@ func Open(path string, other disk.FS) (*Dir, error) {
 
 func (d *Dir) checkFormat() error {
 	b, err := disk.ReadFile(d.FS, "FORMAT", 100)
-	if fs.KindOf(err) == fs.KindNotFound || err == nil && strings.TrimSpace(string(b)) == "1" {
-		err = disk.WriteFile(d.FS, "FORMAT", fmt.Appendln(nil, SingleNodeFormat))
-		if err != nil {
+	if fs.KindOf(err) == fs.KindNotFound {
+		if err := writeFormat(d.FS, NewestFormat); err != nil {
 			return fs.E("format metadata", fs.KindOf(err), d.path, err)
 		}
 		return nil
@@ -129,8 +122,8 @@ func (d *Dir) checkFormat() error {
 		return fs.E("open metadata", fs.KindOf(err), d.path, err)
 	}
 	v, err := strconv.Atoi(strings.TrimSpace(string(b)))
-	if err != nil { // the file is corrupt; the node raises it further if it finds history
-		return writeFormat(d.FS, ChangesFormat)
+	if err != nil { // the file is corrupt; this is the most cautious guess
+		return writeFormat(d.FS, membersFormat)
 	}
 	if v > NewestFormat {
 		return fs.Errorf("open metadata", fs.KindInvalid, d.path,
@@ -151,53 +144,41 @@ func readFormat(d disk.FS) (int, error) {
 
 func writeFormat(d disk.FS, v int) error { return disk.WriteFile(d, "FORMAT", fmt.Appendln(nil, v)) }
 
-// HadMembers reports whether RaiseFormat was ever called for a directory.
-func HadMembers(d disk.FS) (bool, error) {
-	v, err := readFormat(d)
-	if err != nil || v < HistoryFormat {
-		return v == ChangesFormat, err
+// IsOld reports whether the directory's format is below NewestFormat.
+func (d *Dir) IsOld() (bool, error) {
+	v, err := readFormat(d.FS)
+	return v < NewestFormat, err
+}
+
+// Raise gives the directory NewestFormat.
+func (d *Dir) Raise() error {
+	v, err := readFormat(d.FS)
+	if err == nil && v == membersFormat {
+		err = d.NoteMembers()
 	}
-	if _, err = d.Stat(membersMarker); fs.KindOf(err) == fs.KindNotFound {
+	if err != nil {
+		return err
+	}
+	return writeFormat(d.FS, NewestFormat)
+}
+
+// HadMembers reports whether the node has ever had other members. The directory must not be old.
+func (d *Dir) HadMembers() (bool, error) {
+	_, err := d.FS.Stat(membersMarker)
+	if fs.KindOf(err) == fs.KindNotFound {
 		return false, nil
 	}
 	return err == nil, err
 }
 
-// RaiseFormat raises a directory's format to at least ChangesFormat.
-func (d *Dir) RaiseFormat() error {
-	d.formatMu.Lock()
-	defer d.formatMu.Unlock()
-	if had, err := HadMembers(d.FS); had || err != nil {
+// NoteMembers records that the node has other members.
+func (d *Dir) NoteMembers() error {
+	d.membersMu.Lock()
+	defer d.membersMu.Unlock()
+	if had, err := d.HadMembers(); had || err != nil {
 		return err
 	}
-	if has, err := HasHistory(d.FS); err != nil {
-		return err
-	} else if has {
-		return disk.WriteFile(d.FS, membersMarker, nil)
-	}
-	return writeFormat(d.FS, ChangesFormat)
-}
-
-// HasHistory reports whether a directory has HistoryFormat or a later one.
-func HasHistory(d disk.FS) (bool, error) {
-	v, err := readFormat(d)
-	return v >= HistoryFormat, err
-}
-
-// RaiseTo raises a directory's format to HistoryFormat or a later one.
-func (d *Dir) RaiseTo(format int) error {
-	d.formatMu.Lock()
-	defer d.formatMu.Unlock()
-	v, err := readFormat(d.FS)
-	if err != nil || v >= format {
-		return err
-	}
-	if v == ChangesFormat {
-		if err := disk.WriteFile(d.FS, membersMarker, nil); err != nil {
-			return err
-		}
-	}
-	return writeFormat(d.FS, format)
+	return disk.WriteFile(d.FS, membersMarker, nil)
 }
 
 // NodeName returns the node's name. A new directory is given the name wanted.
@@ -209,7 +190,7 @@ func (d *Dir) NodeName(wanted string) (string, error) {
 	if err != nil && fs.KindOf(err) != fs.KindNotFound {
 		return "", err
 	}
-	// Written by the first release, or restored.
+	// Written by release 0.1.0, or restored.
 	for _, old := range []string{"raft.db", "snapshots"} {
 		if _, err := d.FS.Stat(old); err == nil {
 			return DefaultName, nil

@@ -27,10 +27,8 @@ type VictimHost interface {
 }
 
 const (
-	// roundVictims is how many stripes are chosen at a time. Without the indexes, each round reads
-	// all extents, and has scanVictims instead.
+	// roundVictims is how many stripes are chosen at a time.
 	roundVictims = 32
-	scanVictims  = 256
 	// roundRecords is about how many stripes and uses are read in a round, to look for hidden
 	// garbage or for the stripes of a group.
 	roundRecords = 16 << 10
@@ -175,15 +173,8 @@ func (f *VictimFinder) round(ctx context.Context) (victims []fs.Victim, err erro
 		clear(f.attempts)
 		f.forgetAt = time.Now().Add(forgetAttempts)
 	}
-	err = f.host.Scan(ctx, func(r kv.Reader) error {
-		c, err := state.GetCounters(r)
-		switch {
-		case err != nil:
-		case c.Indexed():
-			victims, err = f.fromIndexes(r, p)
-		default:
-			victims, err = f.fromScan(r, p)
-		}
+	err = f.host.Scan(ctx, func(r kv.Reader) (err error) {
+		victims, err = f.fromIndexes(r, p)
 		return err
 	})
 	if len(victims) > 0 {
@@ -297,44 +288,12 @@ func (f *VictimFinder) searchHidden(r kv.Reader, p *pressure, best state.Fill) (
 	return emptiest(list, roundVictims), nil
 }
 
-// fromScan is fromIndexes before format 5.
-func (f *VictimFinder) fromScan(r kv.Reader, p *pressure) (victims []fs.Victim, err error) {
-	began := time.Now()
-	if began.Before(f.restUntil) {
-		return nil, nil
-	}
-	var list []candidate
-	err = state.EachLiveStripe(r, 0, func(s *fs.Stripe) bool {
-		if s.Past == 0 && f.attempts[s.ID] < maxAttempts && p.wants(s, s.Live) {
-			list = append(list, candidate{*s, s.Live})
-		}
-		if len(list) == 2*scanVictims {
-			list = emptiest(list, scanVictims)
-		}
-		return true
-	})
-	if chosen := f.choose(emptiest(list, scanVictims), p); len(chosen) > 0 && err == nil {
-		victims, err = state.MeasureByScan(r, chosen)
-	}
-	if len(victims) == 0 {
-		f.restUntil = time.Now().Add(restFactor * time.Since(began))
-	}
-	return victims, err
-}
-
 // In is fs.VictimSource.VictimsIn. It may be called concurrently with Next.
 func (f *VictimFinder) In(
 	ctx context.Context, groups []fs.PGID, after fs.StripeID,
 ) (victims []fs.Victim, next fs.StripeID, err error) {
 	var damage error // one corrupt stripe does not hold up the others
 	err = f.host.Scan(ctx, func(r kv.Reader) error {
-		c, err := state.GetCounters(r)
-		if err != nil {
-			return err
-		}
-		if !c.Indexed() {
-			return fs.Errorf("find stripes", fs.KindUnsupported, "", "the metadata has no indexes of its stripes")
-		}
 		left := roundRecords
 		return state.EachLiveStripe(r, after, func(s *fs.Stripe) bool {
 			left--

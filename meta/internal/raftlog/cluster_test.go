@@ -48,6 +48,8 @@ func (m *member) Apply(batch []Entry) error {
 	return nil
 }
 
+func (m *member) Prepare(uint64) ([]byte, error) { return nil, nil }
+
 func (m *member) Lead(uint64) error {
 	m.leads.Store(true)
 	return nil

@@ -55,7 +55,7 @@ func (c *configTracker) markSharedLocked() error {
 	if c.shared {
 		return nil
 	}
-	if err := c.dir.RaiseFormat(); err != nil {
+	if err := c.dir.NoteMembers(); err != nil {
 		return err
 	}
 	if err := disk.WriteFile(c.dir.FS, datadir.SharedMarker, nil); err != nil {
@@ -72,7 +72,7 @@ func (c *configTracker) storing(index uint64, conf raft.Configuration) error {
 	c.stored = index
 	c.lease.configure(conf)
 	if len(conf.Servers) > 1 {
-		if err := c.dir.RaiseFormat(); err != nil {
+		if err := c.dir.NoteMembers(); err != nil {
 			return err
 		}
 		c.soleMember.Store(false)
@@ -124,7 +124,7 @@ func (c *configTracker) elected(conf raft.Configuration) error {
 		c.activateLocked(conf)
 	}
 	if len(conf.Servers) > 1 {
-		if err := c.dir.RaiseFormat(); err != nil {
+		if err := c.dir.NoteMembers(); err != nil {
 			return err
 		}
 	}

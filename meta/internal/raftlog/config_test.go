@@ -75,7 +75,7 @@ func TestReceivedConfiguration(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := raftsnap.WriteStream(sink, nil, 9, raftsnap.Plain); err != nil {
+	if err := raftsnap.WriteStream(sink, nil, 9, raftsnap.Newest); err != nil {
 		t.Fatal(err)
 	}
 	if err := sink.Close(); err != nil {

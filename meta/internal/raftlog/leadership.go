@@ -73,6 +73,9 @@ func (l *Log) beginTerm() {
 			return
 		}
 	}
+	if !l.prepare(term) {
+		return
+	}
 	l.servedTerm.Store(term)
 	if err := l.host.Lead(term); err != nil {
 		l.host.Fail(err)

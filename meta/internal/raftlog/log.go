@@ -55,6 +55,10 @@ type StateMachine interface {
 
 // Proposer is the part of a Host that produces entries while this node is the leader.
 type Proposer interface {
+	// Prepare returns the next entry that must be applied before the host can serve a term, or nil.
+	// All earlier entries have been applied. KindUnavailable and KindCanceled end the term, and any
+	// other error stops the host.
+	Prepare(term uint64) ([]byte, error)
 	// Lead starts serving a term. All entries of earlier terms have been applied.
 	Lead(term uint64) error
 	// Resign stops serving, and fails what is not applied yet with cause.

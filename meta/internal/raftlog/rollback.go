@@ -6,8 +6,6 @@ import (
 	"io"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
 // Raft assumes that a member never forgets its term or its log, but a machine that is restored from
@@ -94,7 +92,7 @@ func (l *Log) guardSoleVoter() error {
 			return &RollbackError{Peer: addr, Own: own, Peers: index}
 		}
 	}
-	if hadMembers, err := datadir.HadMembers(l.dir.FS); !hadMembers || err != nil {
+	if hadMembers, err := l.dir.HadMembers(); !hadMembers || err != nil {
 		return err
 	}
 	term, err := l.storedTerm()

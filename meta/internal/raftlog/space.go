@@ -134,7 +134,10 @@ func (l *Log) checkSpace() {
 func reserve(want int64, s disk.Space) uint64 { return min(uint64(want), s.Total/16) }
 
 // Low reports whether a disk is full, or soon will be, for a node with the given Config.Reserve.
-func Low(want int64, s disk.Space) bool { return s.Free < 2*reserve(want, s) }
+func Low(want int64, s disk.Space) bool { return s.Free < LowMark(want, s) }
+
+// LowMark returns the free space below which a disk is Low, in bytes.
+func LowMark(want int64, s disk.Space) uint64 { return 2 * reserve(want, s) }
 
 // DiskFull reports whether the host should refuse Txs that make the state grow. A leader that
 // is about to hand over takes them from its reserve, so that programs notice nothing.

@@ -38,8 +38,6 @@ type Store struct {
 	OnStall func()
 	// OnReceive is called with the configuration of an incoming snapshot, which has no log entry.
 	OnReceive func(index uint64, conf raft.Configuration)
-	// Version returns the version for the stream of a local snapshot.
-	Version func() Version
 
 	disk         disk.FS
 	dir          string // on disk
@@ -107,7 +105,7 @@ func NewStore(d disk.FS, dir string) (*Store, error) {
 	}
 	return &Store{
 		disk: d, dir: dir, OnStall: func() {}, stallTimeout: stallTimeout,
-		OnReceive: func(uint64, raft.Configuration) {}, Version: func() Version { return Plain },
+		OnReceive: func(uint64, raft.Configuration) {},
 	}, nil
 }
 
@@ -182,7 +180,7 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	r.Size = size
 	pr, pw := io.Pipe()
-	go func() { pw.CloseWithError(WriteStream(pw, files, r.Applied, s.Version())) }()
+	go func() { pw.CloseWithError(WriteStream(pw, files, r.Applied, Newest)) }()
 	return &r.SnapshotMeta, pr, nil
 }
 

@@ -62,7 +62,7 @@ func streamOf(t testing.TB, files map[string]string, applied uint64) []byte {
 		t.Fatal(err)
 	}
 	var b bytes.Buffer
-	if err := WriteStream(&b, list, applied, Plain); err != nil {
+	if err := WriteStream(&b, list, applied, Oldest); err != nil {
 		t.Fatal(err)
 	}
 	if int64(b.Len()) != size {

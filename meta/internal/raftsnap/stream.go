@@ -31,12 +31,10 @@ const (
 // Version is the format version of a stream. The layout is the same for all.
 type Version uint32
 
-// The versions.
+// The versions. Releases up to 0.10.0 wrote 1 for metadata formats 1 to 3, and 2 for format 4.
 const (
-	Plain   Version = 1
-	History Version = 2 // the store may have history, so earlier releases must refuse it
-	Indexed Version = 3 // likewise, for the indexes of metadata format 5
-	Newest          = Indexed
+	Oldest Version = 1
+	Newest Version = 3
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -115,20 +113,10 @@ func streamApplied(r io.Reader) (uint64, error) {
 	if string(head[:4]) != streamMagic {
 		return 0, errors.New("snapshot stream: bad magic number")
 	}
-	if v := binary.BigEndian.Uint32(head[4:]); Version(v) < Plain || Version(v) > Newest {
+	if v := binary.BigEndian.Uint32(head[4:]); Version(v) < Oldest || Version(v) > Newest {
 		return 0, fmt.Errorf("snapshot stream: format %d, this version reads up to %d", v, Newest)
 	}
 	return binary.BigEndian.Uint64(head[8:]), nil
-}
-
-// VersionOf returns the version of the stream that r begins with, without consuming it. It returns
-// 0 for a stream that is too short, which ReadStream reports.
-func VersionOf(r *bufio.Reader) Version {
-	head, err := r.Peek(8)
-	if err != nil {
-		return 0
-	}
-	return Version(binary.BigEndian.Uint32(head[4:]))
 }
 
 // ReadStream unpacks a stream durably into dir, replacing whatever is there.

@@ -27,9 +27,6 @@ type Effects struct {
 	Dead     int         // number of stripes that lost their last reference
 	Missing  int         // number of stripes with newly missing shards
 	History  bool        // the mode of history was set, or a hold was released
-	Upgraded bool        // it began the upgrade to format 5
-	Objects  bool        // it did what releases without fs/object.go would do otherwise, or not at all
-	Revised  bool        // it followed a rule that release 0.4.0 lacks; see txContext.revised
 	KeptFor  fs.TxNum    // a named snapshot for which the Tx made before-images, or 0
 	Copied   int         // bytes of the before-images that it wrote
 
@@ -45,7 +42,7 @@ type Machine struct {
 	// Shared, with NoEvents, is the state beneath the private view. The past is read from it,
 	// because a private view keeps no before-images.
 	Shared kv.Reader
-	// Replay is for the Txs in a log, which release 0.4.0 may have written; see txContext.revised.
+	// Replay is for the Txs in the log of release 0.10.0 or earlier; see txContext.revised.
 	Replay bool
 	// Guard may refuse a Tx by the folders, given by their paths, that it changes. A leader must
 	// set it while any folder event is pending.
@@ -270,7 +267,6 @@ func (t *txn) applyAll(res *fs.Result) error {
 // begin starts a Tx whose counters have been loaded.
 func (t *txn) begin() {
 	t.first = t.c
-	t.eff.Revised = t.tx.Within != 0
 	if t.c.History.Mode != fs.HistoryNever && !t.m.NoEvents {
 		t.num = t.c.History.TxNum + 1
 		t.journal.wanted = t.c.History.Mode == fs.HistoryOn && slices.ContainsFunc(t.tx.Ops, isUndoableCall)

@@ -111,8 +111,17 @@ func rowAt(k []byte) fs.CensusRow {
 	return fs.CensusRow{PG: fs.PGID(number(k)), Missing: uint32(number(k[min(len(k), 8):]))}
 }
 
-// Census returns the stored census, ordered by group and mask. It needs the indexes of format 5.
+// Census returns the stored census, ordered by group and mask. Errors: KindUnavailable if the
+// state has stripes and has not been raised, as on the follower of an earlier release.
 func Census(r kv.Reader) (rows []fs.CensusRow, err error) {
+	c, err := GetCounters(r)
+	if err != nil {
+		return nil, err
+	}
+	if !c.Indexed() && c.Stripes > 0 {
+		return nil, fs.Errorf("census", fs.KindUnavailable, "",
+			"the metadata has an earlier format; upgrade the node that leads, and try again")
+	}
 	err = scan(r, []byte{tagCensus}, tagEnd(tagCensus), false, func(k, v []byte) (bool, error) {
 		row := rowAt(k)
 		err := parse(k, v, totalsOf(&row))
@@ -120,22 +129,6 @@ func Census(r kv.Reader) (rows []fs.CensusRow, err error) {
 		return true, err
 	})
 	return rows, wrapErr("census", "", err)
-}
-
-// CountStripes is Census without indexes, and reads every stripe. Without Move, a stripe that a
-// named snapshot refers to cannot be emptied, so all of its unused bytes count as the snapshot's.
-func CountStripes(r kv.Reader) ([]fs.CensusRow, error) {
-	var rows census
-	err := EachLiveStripe(r, 0, func(s *fs.Stripe) bool {
-		row := rowOf(s)
-		if s.Past > s.Reclaimable {
-			row.Snapshots += row.Garbage + row.History
-			row.Garbage, row.History, row.Sparse = 0, 0, 0
-		}
-		rows.add(row, 1)
-		return true
-	})
-	return rows, err
 }
 
 // SumCensus returns the totals of all rows.

@@ -36,7 +36,6 @@ func (ev *txEvents) mark(w *subscriber, dir *inode) (since fs.TxNum, err error) 
 
 // setMark replaces a folder's mark. 0 deletes it.
 func (ev *txEvents) setMark(w *subscriber, dir *inode, since fs.TxNum) {
-	ev.eff.Revised = true
 	if since == 0 {
 		ev.v.Delete(keyMark(w, dir))
 		return
@@ -125,7 +124,6 @@ func (ev *txEvents) dropMarks(trigger string) error {
 	var keys [][]byte
 	err := scanNotes(ev.v, marksOf(trigger), func(k, _ []byte) { keys = append(keys, bytes.Clone(k)) })
 	for _, k := range keys {
-		ev.eff.Revised = true
 		ev.v.Delete(k)
 	}
 	return err

@@ -360,9 +360,6 @@ func TestTokenFolderCrossesQuotas(t *testing.T) {
 	w.fails(fs.KindQuota, move)
 	w.do(&fs.SetQuota{Dir: to, MaxFiles: 4})
 	w.do(move)
-	if !w.eff.Revised {
-		t.Error("the move would be logged as a Tx, which an earlier release refuses")
-	}
 	w.check() // it counts the usage
 }
 

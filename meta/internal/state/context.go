@@ -19,16 +19,12 @@ type txContext struct {
 	key, buf []byte // scratch
 }
 
-// revised reports whether to follow a rule that has changed since release 0.4.0. Call it only where
-// the outcome may differ.
+// revised reports whether to follow a rule that has changed since release 0.4.0.
 //
-// A single node logs Txs, and executes them again after a crash, perhaps with another release. That
-// must give the same state. So a Tx that follows a revised rule is logged as its changes, and a Tx
-// that is found in a log follows the rules of 0.4.0.
-func (t *txContext) revised() bool {
-	t.eff.Revised = !t.replay
-	return t.eff.Revised
-}
+// Single nodes of releases up to 0.10.0 logged a Tx itself if it followed no such rule. After a
+// crash it is executed again, by the rules of 0.4.0, which must give the same state. A new rule
+// need not ask if no such Tx can reach it.
+func (t *txContext) revised() bool { return !t.replay }
 
 // set writes a key, and the Tx's number after a record of the tree. key and val may be the scratch
 // buffers.

@@ -19,7 +19,6 @@ type Use struct {
 }
 
 // UsesOf returns the extents that refer to a stripe, except for those that only wait to be deleted.
-// It needs the indexes of format 5.
 func UsesOf(r kv.Reader, id fs.StripeID) (uses []Use, err error) {
 	var failed error
 	err = eachUseOf(r, id, func(m *image, e *fs.Extent) bool {

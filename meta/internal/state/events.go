@@ -167,7 +167,6 @@ func isSilent(path string) bool {
 // addEvent records an event unless it is a duplicate.
 func (ev *txEvents) addEvent(e event) error {
 	if isSilent(e.path) {
-		ev.eff.Objects = ev.eff.Objects || Within(e.path, fs.UploadDir)
 		return nil
 	}
 	for i := len(ev.list) - 1; i >= 0 && ev.list[i].n == e.n; i-- {

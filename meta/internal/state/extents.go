@@ -416,7 +416,6 @@ func (t *txn) cloneSource(ino fs.Ino) (kv.Reader, *inode, error) {
 	case t.tx.Check && !t.upgraded():
 		err = p.accessAsInFormat4(t.shared(), &t.tx.Cred, MayRead)
 	case t.tx.Check:
-		t.eff.Revised = true // release 0.4.0 may refuse it; see rightsOfDeleted
 		err = p.access(t.shared(), &t.tx.Cred, MayRead, t.replay)
 	}
 	return p.view, p.n, err

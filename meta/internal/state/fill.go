@@ -72,7 +72,7 @@ func (t *txn) refill(was, is *fs.Stripe) {
 }
 
 // EachEmptiest calls fn for a group's stripes up to a Fill, the emptiest first, until fn returns
-// false. It needs the indexes of format 5.
+// false.
 func EachEmptiest(r kv.Reader, pg fs.PGID, upTo Fill, fn func(*fs.Stripe) (more bool)) error {
 	lo, hi := key1(nil, tagFill, pg), append(key1(nil, tagFill, pg), byte(upTo)+1)
 	return wrapErr("emptiest stripes", "", scan(r, lo, hi, false, func(k, _ []byte) (bool, error) {

@@ -497,9 +497,6 @@ func (t *txn) putHold(h *Hold, sign int) {
 	counted := len(t.buf)
 	if sign > 0 {
 		t.buf = h.appendTrailer(t.buf)
-		if len(t.buf) > counted {
-			t.revised() // an earlier release would drop the trailer
-		}
 		t.v.Set(key, t.buf)
 	} else {
 		t.v.Delete(key)

@@ -187,9 +187,6 @@ func TestMoveInlineMerges(t *testing.T) {
 		w.m.Overwritten = func(fs.Ino) bool { return overwritten }
 		op, _ := w.copyInline(w.inlineRecords())
 		w.do(op)
-		if !w.eff.Revised {
-			t.Error("the move would be logged as a Tx, which 0.7.0 executes otherwise")
-		}
 		if got, left := w.extentCount(ino), w.inlineRecords(); got != want || len(left) > 0 {
 			t.Errorf("overwritten: %v; %d extents, want %d; still inline: %v", overwritten, got, want, left)
 		}

@@ -24,7 +24,6 @@ func TestLocate(t *testing.T) {
 		}
 		w.check()
 	}
-	w.fails(fs.KindUnsupported, &fs.Locate{Stripe: w.str, At: first})
 	w.do(&fs.Upgrade{})
 	w.do(&fs.Locate{Stripe: w.str, At: first}) // it does not exist
 	w.do(&fs.Commit{

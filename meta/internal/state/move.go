@@ -11,8 +11,8 @@ func (t *txn) move(op *fs.Move, r *fs.OpResult) error {
 	if len(op.Inline) > 0 && t.revised() {
 		return t.moveInline(op)
 	}
-	if t.m.NoEvents || !t.c.Indexed() {
-		return errNotIndexed()
+	if t.m.NoEvents {
+		return fs.KindUnsupported
 	}
 	if err := t.addStripes(op.Stripes); err != nil {
 		return err

@@ -145,7 +145,6 @@ func indexedWorld(t *testing.T) *world {
 }
 
 func TestMoveRefusals(t *testing.T) {
-	newWorld(t).fails(fs.KindUnsupported, &fs.Move{To: 1})
 	w := indexedWorld(t)
 	to := []fs.Stripe{{ID: 92, PG: 1, Len: 100}}
 	at := func(from fs.StripeID, off, n, toOff uint32) fs.MovedRange {

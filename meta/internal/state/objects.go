@@ -12,7 +12,6 @@ import (
 // This file has the operations and reads of fs/object.go.
 
 func (t *txn) applyToObject(op fs.Op, r *fs.OpResult) error {
-	t.eff.Objects = true
 	switch op := op.(type) {
 	case *fs.Publish:
 		return t.publish(op, r)

@@ -86,7 +86,6 @@ func (t *txn) recordUse(res *fs.Result) error {
 		t.bump(n)
 		n.Ctime = ctime
 		last.Attr = n.Attr
-		t.eff.Revised = true
 	}
 	return t.putOpener(n.Ino, next)
 }

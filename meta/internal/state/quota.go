@@ -69,7 +69,7 @@ func (t *txn) addQuota(n *inode, q *Quota) {
 
 // recountQuotas has the leader count all quotas anew, because format 5 counts hard links otherwise.
 func (t *txn) recountQuotas() error {
-	list, err := Quotas(t.v)
+	list, err := intactQuotas(t.v)
 	for i := range list {
 		list[i].Counting = noHold
 		t.putQuota(&list[i])
@@ -318,6 +318,18 @@ func Quotas(r kv.Reader) (list []Quota, err error) {
 		return parse(k, v, list[len(list)-1].decode)
 	})
 	return list, wrapErr("quotas", "", err)
+}
+
+// intactQuotas is like Quotas, but skips corrupt records.
+func intactQuotas(r kv.Reader) (list []Quota, err error) {
+	err = eachNumber(r, tagQuota, 0, math.MaxInt, func(k, v []byte) error {
+		var q Quota
+		if parse(k, v, q.decode) == nil {
+			list = append(list, q)
+		}
+		return nil
+	})
+	return list, err
 }
 
 // QuotasOf returns the quotas that limit what is written to a file or created in a directory, the

@@ -11,8 +11,6 @@ import (
 // some, so the version is marked, and the commit decides.
 
 func (q *txQueue) revoke(op *fs.Revoke) error {
-	q.revised() // earlier releases do not know the operation
-
 	tr, err := q.trigger(op.Trigger)
 	if err != nil || tr == nil {
 		return err

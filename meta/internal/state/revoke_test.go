@@ -21,9 +21,6 @@ func TestRevoke(t *testing.T) {
 	w.do(ack("one")) // a save lets it finish
 
 	w.do(&fs.Revoke{Trigger: "t", Version: "tw"})
-	if !w.eff.Revised {
-		t.Error("the log would hold an operation that earlier releases lack")
-	}
 	refused := ack("two")
 	w.fails(fs.KindConflict, refused)
 	w.do(ack("one"))

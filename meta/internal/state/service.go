@@ -73,9 +73,6 @@ func (t *txn) setSuspended(id fs.SessionID, at int64) error {
 		return fs.Errorf("", fs.KindStale, "", "session %d has ended", id)
 	}
 	s.Suspended = at
-	if len(s.Unused) > 0 {
-		t.revised() // earlier releases drop them
-	}
 	t.set(key, s.append(t.buf[:0]))
 	t.eff.Sessions = true
 	if at == 0 {

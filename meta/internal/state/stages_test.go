@@ -8,17 +8,17 @@ import (
 )
 
 // failOnce returns the dead letter of a new file, after a Fail with the given report.
-func failOnce(t *testing.T, report fs.Report, replay bool) (letter fs.Invocation, revised bool) {
+func failOnce(t *testing.T, report fs.Report, replay bool) fs.Invocation {
 	s := newSpy(t, fs.EventArrive, "/open/**")
 	s.do(s.newFile(s.open, "a")...)
 	id := s.waiting()[0].ID
 
 	v := kv.NewOverlay(s.v)
-	_, effects, err := (&Machine{Replay: replay}).Apply(v, s.tx(&fs.Fail{ID: id, Dead: true, Report: report}))
+	_, _, err := (&Machine{Replay: replay}).Apply(v, s.tx(&fs.Fail{ID: id, Dead: true, Report: report}))
 	s.must(err)
-	letter, err = GetInvocation(v, id)
+	letter, err := GetInvocation(v, id)
 	s.must(err)
-	return letter, effects.Revised
+	return letter
 }
 
 func TestStageOfLetter(t *testing.T) {
@@ -29,14 +29,14 @@ func TestStageOfLetter(t *testing.T) {
 		"it has failed for good: boom": fs.StageGivenUp,
 	} {
 		report := fs.Report{Error: text, Stage: fs.StageFailed}
-		if letter, revised := failOnce(t, report, false); letter.Stage() != fs.StageFailed || !revised {
-			t.Errorf("%q with a stage: %+v, revised: %t", text, letter, revised)
+		if letter := failOnce(t, report, false); letter.Stage() != fs.StageFailed {
+			t.Errorf("%q with a stage: %+v", text, letter)
 		}
-		if letter, _ := failOnce(t, report, true); letter.StoredStage != fs.StageNone {
+		if letter := failOnce(t, report, true); letter.StoredStage != fs.StageNone {
 			t.Errorf("%q in the log of an earlier release: %+v", text, letter)
 		}
-		if letter, revised := failOnce(t, fs.Report{Error: text}, false); letter.Stage() != older || revised {
-			t.Errorf("%q from an earlier release: %+v, revised: %t", text, letter, revised)
+		if letter := failOnce(t, fs.Report{Error: text}, false); letter.Stage() != older {
+			t.Errorf("%q from an earlier release: %+v", text, letter)
 		}
 	}
 }

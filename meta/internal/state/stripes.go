@@ -170,9 +170,6 @@ func (t *txn) missing(op *fs.Missing) error {
 }
 
 func (t *txn) locateStripe(op *fs.Locate) error {
-	if !t.c.Indexed() {
-		return errNotIndexed()
-	}
 	if op.At.Pack == 0 {
 		return invalid("the location of stripe %d has no pack", op.Stripe)
 	}

@@ -12,8 +12,6 @@ const notReplayed = "its call was taken back by `wakefs function undo --replay`,
 
 // keepAsLetters implements fs.Undo.Replay.
 func (u *txUndo) keepAsLetters(h *Hold) error {
-	u.revised() // earlier releases make no letters
-
 	trigger, err := u.callerOf(h)
 	if err != nil {
 		return err

@@ -111,9 +111,6 @@ func TestUnitsAreRevised(t *testing.T) {
 
 		w.m.Replay = false
 		w.deliver(mate)
-		if !w.eff.Revised {
-			t.Errorf("the arrival of %s would be logged as a Tx", mate)
-		}
 		w.handleAll()
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
 // FormatIndexed is the metadata format that has the uses, the fill index and the census.
@@ -21,14 +22,73 @@ func (c *Counters) hasIndexed(id fs.StripeID) bool {
 	return c.Indexed() || c.Format >= FormatIndexed && id < c.Unindexed
 }
 
-// upgraded reports whether the Tx follows the rules of FormatIndexed, which earlier releases lack.
+// upgraded reports whether the Tx follows the rules of FormatIndexed. Only a Tx in an old log
+// does not.
 func (t *txn) upgraded() bool { return t.c.Format >= FormatIndexed }
 
 // keepsIndexes reports whether the Tx updates the indexes. A private view needs none.
 func (t *txn) keepsIndexes() bool { return t.upgraded() && !t.m.NoEvents }
 
-func errNotIndexed() error {
-	return fs.Errorf("", fs.KindUnsupported, "", "this needs metadata format %d; run `wakefs upgrade`", FormatIndexed)
+// Raise takes the next step towards FormatIndexed; Counters.Indexed says when none is left. A step
+// changes a bounded number of records. It skips corrupt records, because only a node that serves
+// can repair them. now is in ns.
+func Raise(v kv.View, now int64) error {
+	before, err := GetCounters(v)
+	if err != nil {
+		return err
+	}
+	m := NewMachine()
+	apply := func(op fs.Op) error {
+		_, _, err := m.Apply(v, &fs.Tx{Time: now, Ops: []fs.Op{op}})
+		return err
+	}
+	if err := apply(&fs.Upgrade{}); err != nil || before.Format != 0 {
+		return err
+	}
+
+	// The first step has asked for a new count of each quota. Nothing else changes the tree now.
+	quotas, err := intactQuotas(v)
+	if err != nil {
+		return err
+	}
+	for _, q := range quotas {
+		bytes, files, err := CountUsage(v, q.Dir)
+		if unreadable(err) {
+			return err
+		}
+		if err != nil {
+			continue // the leader counts it once the tree is repaired
+		}
+		if err := apply(&fs.AddUsage{Dir: q.Dir, Snapshot: noHold, Bytes: bytes - q.Bytes, Files: files - q.Files}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isCorruptRecord reports whether err is about a record that was read, but makes no sense.
+func isCorruptRecord(err error) bool { return fs.KindOf(err) == fs.KindCorrupt && !unreadable(err) }
+
+// stripeRaiseSize is about how much Raise writes for a stripe, in bytes: its record, and its key in
+// the fill index.
+const stripeRaiseSize = 128
+
+// RaiseSize returns about how many bytes all steps of Raise write. It reads every extent.
+func RaiseSize(r kv.Reader) (uint64, error) {
+	c, err := GetCounters(r)
+	if err != nil || c.Indexed() {
+		return 0, err
+	}
+	size := c.Stripes * stripeRaiseSize
+	var use []byte
+	err = eachExtentRecord(r, nil, func(_ []byte, m *image, e *fs.Extent) bool {
+		if e.Inline == nil {
+			use = keyUse(use[:0], 0, e, m.died)
+			size += uint64(len(use))
+		}
+		return true
+	})
+	return size, wrapErr("raise", "", err)
 }
 
 func (t *txn) upgrade(r *fs.OpResult) error {
@@ -39,7 +99,7 @@ func (t *txn) upgrade(r *fs.OpResult) error {
 		return nil
 	}
 	if t.c.Format == 0 {
-		t.c.Format, t.c.Unindexed, t.eff.Upgraded = FormatIndexed, 1, true
+		t.c.Format, t.c.Unindexed = FormatIndexed, 1
 		t.v.Set([]byte{tagUpgrade}, nil)
 		if err := t.recountQuotas(); err != nil {
 			return err
@@ -104,6 +164,9 @@ func (t *txn) indexOldStripes() error {
 			return nil
 		}
 		s, err := t.stripe(id)
+		if isCorruptRecord(err) {
+			continue
+		}
 		if err != nil {
 			return err
 		}

@@ -149,9 +149,8 @@ func (s *rangeSet) union() []fs.StripeRange {
 	return out
 }
 
-// Measure returns what is in use of a stripe, and how many references it has read for that. It
-// needs the indexes of format 5. Errors: KindNotFound, and KindCorrupt if the uses do not add up to
-// the stripe's live bytes.
+// Measure returns what is in use of a stripe, and how many references it has read for that.
+// Errors: KindNotFound, and KindCorrupt if the uses do not add up to the stripe's live bytes.
 func Measure(r kv.Reader, id fs.StripeID) (v fs.Victim, uses int, err error) {
 	v.Stripe, err = getStripe(r, id)
 	if err != nil {
@@ -170,54 +169,4 @@ func Measure(r kv.Reader, id fs.StripeID) (v fs.Victim, uses int, err error) {
 	}
 	v.Used = set.union()
 	return v, uses, wrapErr("measure stripe", "", err)
-}
-
-// MeasureByScan is Measure without indexes, for several stripes at once. It reads every extent, and
-// fills in Files too. It leaves out the stripes that history or clones share, because moving those
-// file by file would store their data twice.
-func MeasureByScan(r kv.Reader, stripes []fs.Stripe) ([]fs.Victim, error) {
-	victims := make(map[fs.StripeID]*fs.Victim, len(stripes))
-	for _, s := range stripes {
-		victims[s.ID] = &fs.Victim{Stripe: s}
-	}
-	err := eachExtentRecord(r, []byte{tagExtent}, func(k []byte, _ *image, e *fs.Extent) bool {
-		v := victims[e.Stripe]
-		if v == nil {
-			return true
-		}
-		ino := fs.Ino(number(k))
-		if n := len(v.Files); n == 0 || v.Files[n-1].Ino != ino {
-			v.Files = append(v.Files, fs.FileExtents{Ino: ino})
-		}
-		f := &v.Files[len(v.Files)-1]
-		f.Extents = append(f.Extents, *e)
-		return true
-	})
-	var list []fs.Victim
-	for i := 0; i < len(stripes) && err == nil; i++ {
-		v := victims[stripes[i].ID]
-		err = describeFiles(r, v)
-		if v.UsedBytes() == v.Live {
-			list = append(list, *v)
-		}
-	}
-	return list, wrapErr("measure stripes", "", err)
-}
-
-// describeFiles sets a victim's Used, and the versions of its Files.
-func describeFiles(r kv.Reader, v *fs.Victim) error {
-	var set rangeSet
-	for i := range v.Files {
-		f := &v.Files[i]
-		n, err := getInode(r, f.Ino)
-		if err != nil {
-			return err
-		}
-		f.DataVersion = n.DataVersion
-		for j := range f.Extents {
-			set.add(&f.Extents[j])
-		}
-	}
-	v.Used = set.union()
-	return nil
 }

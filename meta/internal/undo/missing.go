@@ -14,15 +14,13 @@ import (
 // addMissing adds what history lacks: the gaps in which the request would have found something.
 func (c *chooser) addMissing() error {
 	q := c.q
-	counters, err := state.GetCounters(c.r)
-	if err != nil || q.Redo {
-		return err
+	if q.Redo {
+		return nil
 	}
+	var err error
 	began := q.Since
 	if q.Trigger != "" {
 		began, err = firstRun(c.r, q, c.oldest)
-	} else if counters.Format < state.FormatIndexed {
-		c.Unrecorded = counters.History.MinAge
 	}
 	list, failed := state.Gaps(c.r)
 	for _, g := range list {

@@ -98,8 +98,6 @@ type Progress struct {
 
 	// Records below Path that only Request.Overwritten and Request.Calls would have selected.
 	OtherOverwritten, OtherCalls uint64
-	// Unrecorded, in ns, is the age below which no deleted file is kept, before format 5.
-	Unrecorded int64
 }
 
 // A Target is a file system in which records are taken back.
