@@ -18,7 +18,7 @@ import (
 
 // Members are compared at one log index while they keep serving. The leader commits a mark, and
 // each member freezes its store right after applying that entry and hashes it in the background.
-// The mark is an ordinary note, which older releases store and ignore.
+// The mark is an ordinary note.
 
 const digestMark = "digest"
 
@@ -117,7 +117,7 @@ func (n *Node) startDigest() {
 func hashState(h hash.Hash, r kv.Reader) error {
 	var b []byte
 	return r.Scan(nil, nil, false, func(k, v []byte) bool {
-		if !bytes.Equal(k, state.LastEntryKey) { // older releases do not write it
+		if !bytes.Equal(k, state.LastEntryKey) { // in stores of earlier releases it may be stale
 			b = binary.AppendUvarint(binary.AppendUvarint(b[:0], uint64(len(k))), uint64(len(v)))
 			b = append(append(b, k...), v...)
 			h.Write(b)

@@ -47,7 +47,7 @@ func TestLockOfMountThatStallsWithItsLeader(t *testing.T) {
 		lead := c.leader()
 		holder := openSession(t, lead, fs.SessionMount.Name("holder"))
 		create := createTx(t, holder, fs.RootIno, "file")
-		l := fs.Lock{Ino: create.Ops[0].(*fs.Create).Ino, Flock: true, Type: fs.LockWrite, Acknowledges: true}
+		l := fs.Lock{Ino: create.Ops[0].(*fs.Create).Ino, Flock: true, Type: fs.LockWrite}
 		create.Ops = append(create.Ops, &fs.Commit{Ino: l.Ino, MinSize: 1})
 		_, err := holder.Propose(ctx, create, fs.Accepted)
 		if err := errors.Join(err, holder.Lock(ctx, l)); err != nil {

@@ -29,11 +29,7 @@ func (svc *service) TestLock(ctx context.Context, l fs.Lock) (fs.Lock, error) {
 	if err := svc.ready(ctx); err != nil {
 		return fs.Lock{}, err
 	}
-	// Two requests precede a mount's reclaim, and so must not wait for it. With fs.Unlock, a client
-	// probes for the leader. With Again, a mount of release 0.4.0 asks whether a lock was lost, which
-	// Lock has told it already.
-	if l.Type == fs.Unlock || l.Again {
-		l.Type = fs.Unlock
+	if l.Type == fs.Unlock { // a client probes for the leader before it reclaims its locks
 		return l, nil
 	}
 	if err := svc.awaitUnmarkedLocks(ctx); err != nil {

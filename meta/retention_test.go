@@ -17,6 +17,8 @@ func TestRetentionIsASetting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHistoryNode(t, 10000*time.Hour)
 		h.must(h.SetRetention(t.Context(), Retention{Records: 30 * day, Snapshots: 30 * day}))
+		// Release 0.10.0 stored this note with such a retention. It must not stop the expiry.
+		h.propose(&fs.PutNote{Name: history.FrozenNote, Value: []byte("for releases without a setting for the retention")})
 		h.must(h.SetHistory(t.Context(), fs.HistoryOn, 0))
 		h.write("f")
 		for _, op := range []fs.Op{&fs.Snapshot{}, &fs.Unlink{Parent: fs.RootIno, Name: "f"}, &fs.Snapshot{}} {
@@ -28,16 +30,14 @@ func TestRetentionIsASetting(t *testing.T) {
 		h.must(err)
 		h.propose(&fs.PutNote{Name: history.HoursNote, Value: bytes.Repeat(fs.AppendUint(nil, c.History.TxNum), 20*24)})
 
-		expect := func(records uint64, snapshots int, frozenForEarlierReleases bool) {
+		expect := func(records uint64, snapshots int) {
 			t.Helper()
 			time.Sleep(time.Hour + 2*time.Minute) // the leader notes another hour
-			note, err := h.m.Note(t.Context(), history.FrozenNote)
-			h.must(err)
-			if r := h.report(); r.Records != records || len(r.Snapshots) != snapshots || len(note) > 0 != frozenForEarlierReleases {
-				t.Fatalf("%+v, with the note %q", r, note)
+			if r := h.report(); r.Records != records || len(r.Snapshots) != snapshots {
+				t.Fatalf("%+v", r)
 			}
 		}
-		expect(1, 2, true)
+		expect(1, 2)
 
 		for keep, want := range map[Retention]Expiry{
 			{Records: 21 * day, Snapshots: 21 * day}: {},
@@ -53,8 +53,8 @@ func TestRetentionIsASetting(t *testing.T) {
 		}
 
 		h.must(h.SetRetention(t.Context(), Retention{Records: 19 * day, Snapshots: 21 * day}))
-		expect(0, 2, true)
+		expect(0, 2)
 		h.must(h.SetRetention(t.Context(), Retention{Records: day, Snapshots: day}))
-		expect(0, 1, false)
+		expect(0, 1)
 	})
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // termNote holds the last term whose leader has maintained the notes about open and locked files.
-// Leaders of release 0.4.0 or earlier do not.
+// Leaders of release 0.4.0 or earlier did not.
 const termNote = "term"
 
 func encodeTerm(term uint64) []byte { return fs.AppendUint(nil, term) }

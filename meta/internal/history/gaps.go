@@ -48,7 +48,7 @@ func (k *Keeper) SetMode(ctx context.Context, op *fs.SetHistory) error {
 	return err
 }
 
-// notePause corrects the gap if the mode was set without it, as by a leader of release 0.4.0.
+// notePause corrects the gap if the mode was set without it, as release 0.4.0 did.
 func (k *Keeper) notePause(ctx context.Context) error {
 	var ops []fs.Op
 	err := k.host.Read(func(r kv.Reader) error {

@@ -28,8 +28,8 @@ const (
 // retentionNote holds the two durations as varints, once they have been set.
 const retentionNote = "retention of history"
 
-// frozenForEarlierReleases is the value of FrozenNote while a retention exceeds its default. An
-// earlier release knows only the defaults, but deletes nothing while that note has any value.
+// frozenForEarlierReleases is a value of FrozenNote that freezes nothing. Releases up to 0.10.0
+// stored it while a retention exceeded its default.
 const frozenForEarlierReleases = "for releases without a setting for the retention"
 
 // GetRetention returns the retention of the file system.
@@ -63,11 +63,9 @@ func (k *Keeper) SetRetention(ctx context.Context, keep Retention) error {
 		return err
 	}
 
-	setting, frozen := &fs.PutNote{Name: retentionNote}, &fs.PutNote{Name: FrozenNote}
+	setting := &fs.PutNote{Name: retentionNote}
 	err := k.host.Read(func(r kv.Reader) (err error) {
-		if setting.Old, err = state.Note(r, retentionNote); err == nil {
-			frozen.Old, err = state.Note(r, FrozenNote)
-		}
+		setting.Old, err = state.Note(r, retentionNote)
 		return err
 	})
 	if err != nil {
@@ -75,13 +73,7 @@ func (k *Keeper) SetRetention(ctx context.Context, keep Retention) error {
 	}
 
 	setting.Value = fs.AppendInt(fs.AppendInt(nil, int64(keep.Records)), int64(keep.Snapshots))
-	switch {
-	case isFrozen(frozen.Old):
-		frozen.Value = frozen.Old
-	case keep.Records > defaultRetention.Records, keep.Snapshots > defaultRetention.Snapshots:
-		frozen.Value = []byte(frozenForEarlierReleases)
-	}
-	_, err = k.commit(ctx, false, setting, frozen)
+	_, err = k.commit(ctx, false, setting)
 	return err
 }
 

@@ -245,12 +245,6 @@ func (o *Overlay) Reset() {
 	o.arena.reset()
 }
 
-// Rebase discards the changes and switches to another base.
-func (o *Overlay) Rebase(base Reader) {
-	o.Reset()
-	o.base = base
-}
-
 // arena holds copies of keys and values, to avoid an allocation for each change.
 type arena struct {
 	buf  []byte // copies are appended here

@@ -297,8 +297,8 @@ func (t *Table) HasOthers(id fs.SessionID) bool {
 }
 
 // lockGrace is how long sessions have to reclaim those file locks at a new leader that have no mark
-// in the log. Leaders of release 0.4.0 or earlier write no marks, and a sole voter may lose its
-// last. It must exceed fs.DelegationTTL.
+// in the log. The only mount of a single node needs none, and a sole voter may lose its last. It
+// must exceed fs.DelegationTTL.
 const lockGrace = 2 * time.Second
 
 // AwaitLockReclaim waits until no session can hold a file lock that this leader does not know

@@ -132,7 +132,7 @@ func (t *Table) admitLocked(ctx context.Context, key lockKey, want heldLock, l *
 		return fs.E("lock", fs.KindUnavailable, "", nil)
 	}
 	if m := t.marks[key.ino][want.session]; m != nil && m.lost {
-		return t.refuseLocked(ctx, m, want, l)
+		return t.refuseLocked(m)
 	}
 	if want.typ == fs.Unlock {
 		return nil

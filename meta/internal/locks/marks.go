@@ -46,8 +46,6 @@ type mark struct {
 	stored    []byte // the value of its note, or nil
 	storing   bool   // the note is being changed
 	inherited bool   // it is from an earlier term, and its locks may not be in the table
-	inUse     bool   // a program may rely on the lost locks; see refuseLocked
-	refusals  int    // Txs that the fence has refused
 	idle      int    // sweeps that have found it without a lock, since its last request
 }
 

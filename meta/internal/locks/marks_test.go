@@ -7,7 +7,6 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -81,7 +80,7 @@ func expect(t *testing.T, what string, got, want error) {
 }
 
 func byteLock(typ fs.LockType, at int64) fs.Lock {
-	return fs.Lock{Ino: 7, Type: typ, Start: at, End: at, Acknowledges: true}
+	return fs.Lock{Ino: 7, Type: typ, Start: at, End: at}
 }
 
 func again(l fs.Lock) fs.Lock {
@@ -179,30 +178,6 @@ func TestSuspendedSessionIsNotFencedInVain(t *testing.T) {
 		expect(t, "beside the suspended reader alone", request(), nil)
 		expect(t, "its write then", write(table, first), fs.KindLockLost)
 	})
-}
-
-// TestFenceOfEarlierRelease plays a mount that does not know fs.LockAcknowledge.
-func TestFenceOfEarlierRelease(t *testing.T) { synctest.Test(t, fenceEarlierRelease) }
-
-func fenceEarlierRelease(t *testing.T) {
-	table := newLog().lead()
-	l := fs.Lock{Ino: 7, Type: fs.LockWrite}
-	expect(t, "the first lock", table.Set(t.Context(), first, l), nil)
-	table.Suspend(first)
-	expect(t, "the second", table.Set(t.Context(), second, l), nil)
-	table.ReleaseSession(second)
-	table.Resume(first)
-	expect(t, "a reclaim", table.Set(t.Context(), first, again(l)), fs.KindWouldBlock)
-	expect(t, "a lock before the close", table.Set(t.Context(), first, l), fs.KindLockLost)
-	expect(t, "the close", table.Set(t.Context(), first, fs.Lock{Ino: 7, End: fs.MaxSize}), nil)
-	expect(t, "the close's write", write(table, first), fs.KindLockLost)
-	request := start(t, table, first, l)
-	time.Sleep(oldWriteBack / 2)
-	expect(t, "a write that another descriptor has kept", write(table, first), fs.KindLockLost)
-	time.Sleep(oldWriteBack)
-	expect(t, "a lock meanwhile", request(), fs.KindLockLost)
-	expect(t, "a new lock", table.Set(t.Context(), first, l), nil)
-	expect(t, "a write under it", write(table, first), nil)
 }
 
 func TestMarksCostLittleAndEnd(t *testing.T) {

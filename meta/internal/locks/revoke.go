@@ -62,7 +62,6 @@ func (t *Table) revokeLocked(ctx context.Context, m *mark, key lockKey, want hel
 	}
 	if m.reclaims {
 		m.lost = true // first, so that no Tx of the session follows the fence in the log
-		m.inUse = t.hasLocksLocked(m)
 		if err := t.storeLocked([]*mark{m}, nil); err != nil {
 			return err
 		}
@@ -84,54 +83,12 @@ func (t *Table) releaseMarkedLocked(m *mark) {
 	}
 }
 
-// refuseLocked answers a request of a session that has lost its locks on the file.
-//
-// A mount of release 0.4.0 or earlier acknowledges nothing. Its next lock counts as the
-// acknowledgement, if it held no lock or has unlocked the whole file since, as a close does.
-func (t *Table) refuseLocked(ctx context.Context, m *mark, want heldLock, l *fs.Lock) error {
+// refuseLocked returns the error for a request of a session that has lost its locks on the file.
+func (t *Table) refuseLocked(m *mark) error {
 	if m.delegation != nil && !m.storing { // a mount that used it would have ended it first
 		t.releaseMarkedLocked(m)
 	}
-	switch {
-	case l.Acknowledges:
-		return errLost
-	case l.Again:
-		m.inUse = true
-		return fs.E("lock", fs.KindWouldBlock, "", nil)
-	case want.typ == fs.Unlock:
-		wholeFile := want.start == 0 && want.end == fs.MaxSize
-		m.inUse = m.inUse && !wholeFile
-		return nil
-	case m.inUse:
-		return errLost
-	}
-	if err := t.awaitWriteBackLocked(ctx, m); err != nil {
-		return err
-	}
-	return t.acknowledgeLocked(ctx, m.session, m.ino)
-}
-
-// oldWriteBack is the time in which a mount of release 0.4.0 or earlier retries its buffered
-// writes.
-const oldWriteBack = 8 * time.Second
-
-// awaitWriteBackLocked returns errLost if such a mount still has refused writes. It keeps them
-// while any descriptor of the file is open, and would commit them under its next lock. Only its
-// retries show that, so this unlocks mu and waits for one.
-func (t *Table) awaitWriteBackLocked(ctx context.Context, m *mark) error {
-	before := m.refusals
-	t.mu.Unlock()
-	err := fs.Sleep(ctx, oldWriteBack)
-	t.mu.Lock()
-	switch {
-	case err != nil:
-		return fs.E("lock", fs.KindInterrupted, "", err)
-	case t.marks[m.ino][m.session] != m || !m.lost:
-		return errStartOver
-	case m.refusals != before:
-		return errLost
-	}
-	return nil
+	return errLost
 }
 
 // acknowledgeLocked lifts a session's fence on a file, if there is one.
@@ -160,7 +117,6 @@ func (t *Table) CheckFence(tx *fs.Tx) error {
 	}
 	for _, ino := range append(tx.ChangesContent(), tx.Locked...) {
 		if m := t.marks[ino][tx.Session]; m != nil && m.lost {
-			m.refusals++
 			return errLost
 		}
 	}

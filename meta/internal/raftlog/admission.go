@@ -60,12 +60,9 @@ func (a *admission) admitEntries(rpc *raft.RPC, req *raft.AppendEntriesRequest) 
 		return false
 	}
 	if l.diverged.Load() && req.Term == l.term.Load() && !time.Now().Before(a.acceptEntriesUntil) {
-		if req.PrevLogEntry > 0 { // claim to have no log, so that the leader sends a snapshot
-			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raftHeader, Term: req.Term}, nil)
-			return false
-		}
-		// A leader of release 0.2.0 replays its log.
-		a.acceptEntriesUntil = time.Now().Add(time.Minute)
+		// Claim to have no log, so that the leader sends a snapshot.
+		rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raftHeader, Term: req.Term}, nil)
+		return false
 	}
 	// A leader that missed the response to the first entries after a snapshot sends them again.
 	// Raft looks for their predecessor only in the log, and would reject them forever.

@@ -46,7 +46,6 @@ func (l *Log) Condition() (Condition, error) {
 
 // A member that is not Fit tells the leader so in its responses to heartbeats. It puts
 // conditionMark and its condition in place of its address, which raft does not read in a response.
-// Members of release 0.2.0 neither send nor read it, and so count as Fit.
 const conditionMark = "condition:"
 
 // SetHeartbeatHandler implements raft.Transport. It adds this member's condition and memory to the

@@ -21,8 +21,7 @@ import (
 //
 // A piece is a heartbeat that has pieceMark and the piece in place of the leader's address, which
 // raft also sends in the header and reads only there. The response has the member's progress in
-// place of its ID. A member of release 0.8.0 or earlier responds as to any heartbeat, and is then
-// sent the whole request.
+// place of its ID.
 //
 // The leader's side is in piecesend.go, and the member's in piecereceive.go.
 const (

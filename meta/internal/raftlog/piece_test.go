@@ -14,63 +14,50 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 )
 
-// TestRequestIsLimitedInBytes sends stubs to a member that takes pieces, and to one that has only
-// raft's own transport, as release 0.8.0 does.
+// TestRequestIsLimitedInBytes sends stubs to a member that takes pieces.
 func TestRequestIsLimitedInBytes(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
-		for _, takesPieces := range []bool{true, false} {
-			m := wire.NewMemory()
-			a, b := plainTransport(t, m, "a"), plainTransport(t, m, "b")
-			received := acceptOneRequest(b, takesPieces)
+		m := wire.NewMemory()
+		a, b := plainTransport(t, m, "a"), plainTransport(t, m, "b")
+		received := acceptOneRequest(b)
 
-			header := raft.RPCHeader{ID: []byte("a"), Addr: []byte("a")}
-			req := raft.AppendEntriesRequest{RPCHeader: header, Term: 3, PrevLogEntry: 9, PrevLogTerm: 1, LeaderCommitIndex: 12}
-			want := req
-			for i, size := range []int{1000, 100_000, maxBatchBytes / 3} {
-				e := raft.Log{Index: uint64(10 + i), Term: 2, Data: bytes.Repeat([]byte("abc"), size), Extensions: []byte{7}}
-				if err := a.wal.StoreLog(&e); err != nil {
-					t.Fatal(err)
-				}
-				stub := e
-				makeStub(&stub, len(e.Data))
-				req.Entries = append(req.Entries, &stub)
-				want.Entries = append(want.Entries, &e)
+		header := raft.RPCHeader{ID: []byte("a"), Addr: []byte("a")}
+		req := raft.AppendEntriesRequest{RPCHeader: header, Term: 3, PrevLogEntry: 9, PrevLogTerm: 1, LeaderCommitIndex: 12}
+		want := req
+		for i, size := range []int{1000, 100_000, maxBatchBytes / 3} {
+			e := raft.Log{Index: uint64(10 + i), Term: 2, Data: bytes.Repeat([]byte("abc"), size), Extensions: []byte{7}}
+			if err := a.wal.StoreLog(&e); err != nil {
+				t.Fatal(err)
 			}
-			want.Entries = want.Entries[:2]
-			want.LeaderCommitIndex = 11
+			stub := e
+			makeStub(&stub, len(e.Data))
+			req.Entries = append(req.Entries, &stub)
+			want.Entries = append(want.Entries, &e)
+		}
+		want.Entries = want.Entries[:2]
+		want.LeaderCommitIndex = 11
 
-			var resp raft.AppendEntriesResponse
-			if err := a.AppendEntries("b", "b", &req, &resp); err != nil || !resp.Success || len(req.Entries) != 2 {
-				t.Fatalf("pieces %v: raft learns that %d entries were sent: %+v, %v", takesPieces, len(req.Entries), resp, err)
-			}
-			if got := <-received; !reflect.DeepEqual(got, &want) {
-				t.Errorf("pieces %v: another request has arrived, with %d entries and the commit index %d",
-					takesPieces, len(got.Entries), got.LeaderCommitIndex)
-			}
+		var resp raft.AppendEntriesResponse
+		if err := a.AppendEntries("b", "b", &req, &resp); err != nil || !resp.Success || len(req.Entries) != 2 {
+			t.Fatalf("raft learns that %d entries were sent: %+v, %v", len(req.Entries), resp, err)
+		}
+		if got := <-received; !reflect.DeepEqual(got, &want) {
+			t.Errorf("another request has arrived, with %d entries and the commit index %d",
+				len(got.Entries), got.LeaderCommitIndex)
 		}
 	})
 }
 
 // acceptOneRequest plays raft behind a transport.
-func acceptOneRequest(t *transport, takesPieces bool) <-chan *raft.AppendEntriesRequest {
+func acceptOneRequest(t *transport) <-chan *raft.AppendEntriesRequest {
 	received := make(chan *raft.AppendEntriesRequest, 1)
 	accept := func(rpc raft.RPC) { rpc.Respond(&raft.AppendEntriesResponse{Term: 3, Success: true}, nil) }
-	if takesPieces {
-		t.pace = func() time.Duration { return 0 }
-		t.assembler.deliver = func(req *raft.AppendEntriesRequest) raft.RPCResponse {
-			received <- req
-			return raft.RPCResponse{Response: &raft.AppendEntriesResponse{Term: 3, Success: true}}
-		}
-		t.SetHeartbeatHandler(accept)
-		return received
+	t.pace = func() time.Duration { return 0 }
+	t.assembler.deliver = func(req *raft.AppendEntriesRequest) raft.RPCResponse {
+		received <- req
+		return raft.RPCResponse{Response: &raft.AppendEntriesResponse{Term: 3, Success: true}}
 	}
-
-	t.Transport.SetHeartbeatHandler(accept)
-	go func() {
-		rpc := <-t.Consumer()
-		received <- rpc.Command.(*raft.AppendEntriesRequest)
-		accept(rpc)
-	}()
+	t.SetHeartbeatHandler(accept)
 	return received
 }
 

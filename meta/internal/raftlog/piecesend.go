@@ -28,7 +28,6 @@ type window struct {
 	size      int
 	roundTrip time.Duration // of an empty piece
 	expires   time.Time
-	noPieces  bool // the member's release takes only whole requests
 }
 
 func (w *window) expired() bool { return !time.Now().Before(w.expires) }
@@ -51,7 +50,7 @@ func (t *transport) fitsWindow(id raft.ServerID, entries []*raft.Log) bool {
 		return true
 	}
 	f, _ := t.follower(id)
-	return !f.window.expired() && (size <= f.window.size || f.window.noPieces)
+	return !f.window.expired() && size <= f.window.size
 }
 
 // send sends a request, which may have stubs, and waits for the response.
@@ -74,9 +73,7 @@ func (t *transport) send(
 			w = window{}
 		}
 		t.updateFollower(id, func(f *follower) { f.window = w })
-		if !w.noPieces {
-			return err
-		}
+		return err
 	}
 
 	whole, err := t.withData(req)
@@ -107,8 +104,8 @@ func (t *transport) readFailed(err error) error {
 	return err
 }
 
-// sendPieces sends a request in pieces, or sets w.noPieces. It continues where an earlier attempt
-// has ended, and waits for as long as the member says that it is storing the request. See piece.go.
+// sendPieces sends a request in pieces. It continues where an earlier attempt has ended, and waits
+// for as long as the member says that it is storing the request. See piece.go.
 func (t *transport) sendPieces(
 	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 	w *window,
@@ -118,7 +115,6 @@ func (t *transport) sendPieces(
 		return t.readFailed(err)
 	}
 
-	w.noPieces = false
 	for t.leadsIn(req.Term) {
 		size := w.size
 		if w.expired() {
@@ -137,13 +133,8 @@ func (t *transport) sendPieces(
 			return err
 		}
 		text, marked := strings.CutPrefix(string(resp.ID), haveMark)
-		if !marked {
-			*w = window{noPieces: true, expires: time.Now().Add(windowLife)}
-			return nil
-		}
-
 		have, err := strconv.ParseUint(text, 10, 64)
-		if err != nil || have < c.next.offset || have > c.next.body.size {
+		if !marked || err != nil || have < c.next.offset || have > c.next.body.size {
 			return errPiecesLost
 		}
 		if have < c.next.body.size { // otherwise the response has waited for the disk

@@ -39,7 +39,7 @@ func (e *ForkError) Error() string {
 
 // commitMark returns the extensions of a new entry: an index that the leader knows to be committed.
 // Raft keeps its commit index only in memory, and the store's applied index falls back in a crash.
-// Entries of release 0.4.0 and earlier have no mark, and those releases ignore it.
+// Entries of release 0.4.0 and earlier have no mark.
 func commitMark(committed uint64) []byte { return binary.AppendUvarint(nil, committed) }
 
 // isCommitted reports whether an entry of this member's log, which ends at last, is known to be

@@ -14,7 +14,7 @@ import (
 // own is slow.
 
 // paceMark, followed by the pace of its log, takes the place of conditionMark in the response of a
-// Fit member. A leader of release 0.6.0 ignores it.
+// Fit member.
 const paceMark = "pace:"
 
 // slowReliefInterval is the least time between two handovers by one node because it is slow.

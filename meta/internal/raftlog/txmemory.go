@@ -8,8 +8,7 @@ import (
 )
 
 // A member tells the leader its Config.TxMemory in its responses to heartbeats. It puts memoryMark
-// and the bytes in place of its ID, which raft does not read in a response. Members of release
-// 0.7.0 and earlier neither send nor read it.
+// and the bytes in place of its ID, which raft does not read in a response.
 const memoryMark = "memory:"
 
 // memoryIn returns the bytes that the response to a heartbeat states, or 0.

@@ -69,7 +69,7 @@ func departures(r kv.Reader) (ops []fs.Op, err error) {
 		return nil, err
 	}
 	for _, s := range servers {
-		// A disk of the first release has no file system ID, and is recognized by its UUID.
+		// A disk of release 0.1.0 has no file system ID, and is recognized by its UUID.
 		gone := fs.ServerInfo{ID: s.ID, UUID: "former " + s.UUID, Domain: s.Domain, Lost: true}
 		ops = append(ops, &fs.PutServer{Info: gone})
 	}

@@ -228,7 +228,7 @@ const maxCallResults = 1024
 
 // hasResults reports whether the Tx gets a result for each operation. A call has had them from its
 // speculation, and for a large one they would take more memory and log than its changes. Nothing
-// reads them, so it does not matter that an earlier release stores them when it replays the Tx.
+// reads them.
 func (t *txn) hasResults() bool {
 	ops := t.tx.Ops
 	if len(ops) <= maxCallResults {

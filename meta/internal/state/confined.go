@@ -8,9 +8,9 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
-// This file has the rules for a Tx with fs.Tx.Within. No earlier release has them, so such a Tx is
-// always logged as its changes. confinedopen.go has those for open files, confinedlinks.go for hard
-// links, and confinedcommit.go for times and stripes.
+// This file has the rules for a Tx with fs.Tx.Within. No log holds such a Tx. confinedopen.go has
+// the rules for open files, confinedlinks.go for hard links, and confinedcommit.go for times and
+// stripes.
 
 // namedInodes returns the existing inodes that an operation names. It returns false for all
 // operations that have no rule here.

@@ -15,7 +15,7 @@ import (
 //
 // The leader lets no other Tx change the folder meanwhile (guard.go). If Txs are numbered, the
 // expansion leaves out the names that the move's own Tx has written (carried.go), and those that a
-// leader of an earlier release has let in since.
+// leader of release 0.4.0 admitted before this release took over.
 
 // watchesBelow reports whether a rule for folder events may match a file below one of the paths.
 func (w *subscriber) watchesBelow(paths ...string) bool {

@@ -6,9 +6,9 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Releases up to 0.8.0 count the bytes of an undo record by encoding it again, so a new field would
-// falsify their counters. Newer fields therefore follow the record as a trailer, which is not
-// counted. Those releases ignore it, and drop it when they write the record.
+// The bytes of an undo record are counted by encoding it again, so a new field would falsify the
+// counters that earlier releases stored. Newer fields therefore follow the record as a trailer,
+// which is not counted. Releases up to 0.8.0 wrote none.
 
 func (h *Hold) cursors() [3]*cursor { return [...]*cursor{&h.cursor, &h.piece.before, &h.piece.after} }
 

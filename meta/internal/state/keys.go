@@ -16,7 +16,7 @@ const (
 	tagXattr      = 'x' // ino, name → value
 	tagExtent     = 'e' // ino, offset → extent
 	tagStripe     = 's' // stripe → stripe
-	tagDead       = 'D' // stripe → time of death in ns; nothing if an older release wrote it
+	tagDead       = 'D' // stripe → time of death in ns; nothing if an early release wrote it
 	tagMissing    = 'M' // stripe → nothing
 	tagOrphan     = 'o' // ino → the folders with a token that it was in; see within.go
 	tagSession    = 'S' // session → session

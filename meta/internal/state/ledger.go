@@ -10,8 +10,8 @@ import (
 )
 
 // A ledger is an unbroken series of one function's outcomes (outcomes.go). It is stored after the
-// function's counters. Release 0.8.0 records no outcomes, and drops the ledger with its first
-// change to those counters. So a gap reveals itself: the function's files are then unknown, not
+// function's counters. Release 0.8.0 recorded no outcomes, and dropped the ledger with its
+// first change to those counters. So a gap reveals itself: the function's files are then unknown, not
 // missing.
 type ledger struct {
 	id    ledgerID // 0 if the function has no ledger
@@ -25,7 +25,7 @@ type ledger struct {
 	// aside has the last directories into which calls have moved rejected files, newest first.
 	aside [4]fs.Ino
 
-	// Release 0.9.0 drops the rest.
+	// Release 0.9.0 did not store the rest.
 
 	// series tells the valid records of sentpaths.go from those that precede a gap. 0: none is valid.
 	series fs.InvocationID
@@ -130,7 +130,7 @@ func (q *txQueue) restartLedger(s *stats) {
 }
 
 // ledgerFor returns the counters of a function for which an outcome is to be recorded, or nil if
-// there is no such function, or the Tx is an earlier release's.
+// there is no such function, or the Tx is from an old log.
 func (q *txQueue) ledgerFor(trigger string) (*stats, error) {
 	if !q.revised() {
 		return nil, q.endLedger(trigger)

@@ -11,8 +11,7 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
-// This file records which mounts have a file open; see fs.Use. Each such file has a note, which
-// members of earlier releases store without knowing it.
+// This file records which mounts have a file open; see fs.Use. Each such file has a note.
 
 // OpenFileNotes is the prefix of those notes' names. The inode number follows.
 const OpenFileNotes = "open/"

@@ -15,9 +15,8 @@ import (
 //
 // An inode has one key, with an entry for each ledger (ledger.go), and for each of its hard links.
 // So the record follows the file through moves and into the trash. A field of the inode or an xattr
-// would cause before-images, and earlier releases would drop the first and list the second. Writing
-// a record changes no version, causes no event and adds no precondition, so it cannot make a call
-// conflict.
+// would cause before-images. Writing a record changes no version, causes no event and adds no
+// precondition, so it cannot make a call conflict.
 //
 // An arrival that a later one supersedes records nothing. If that was wrong, its file shows as
 // missing.
@@ -46,7 +45,7 @@ type outcome struct {
 	reason  string // of a rejection
 	undone  bool   // the call has been taken back
 
-	// Release 0.9.0 drops the rest.
+	// Release 0.9.0 did not store the rest.
 
 	link   pathHash // the name that it is about; 0 stands for all
 	marks  marks

@@ -19,7 +19,7 @@ import (
 //   - by an unlink, the invocation becomes Deleted;
 //   - to another file, the invocation follows that file, because users see one file.
 //
-// Nothing else changes the invocation. Release 0.9.0 drops both fields and leaves the index entry,
+// Nothing else changes the invocation. Release 0.9.0 dropped both fields and left the index entry,
 // so a gap in the record reads as "not deleted".
 
 // maxFollowers limits how many invocations one unlink or replacement changes, the newest first.

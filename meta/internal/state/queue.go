@@ -105,8 +105,7 @@ func (q *txQueue) pending(id fs.InvocationID, attempt uint32) (inv fs.Invocation
 	return inv, err
 }
 
-// setFailure gives an invocation its error and its stage. The Fail of an earlier release has no
-// stage.
+// setFailure gives an invocation its error and its stage. The Fail in an old log has no stage.
 func (q *txQueue) setFailure(inv *fs.Invocation, stage fs.Stage, text string) {
 	inv.Error, inv.StoredStage = text, fs.StageNone
 	if stage != fs.StageNone && q.revised() {

@@ -272,8 +272,7 @@ func (c *Counters) decode(d *fs.Decoder) {
 type session struct {
 	Name   string
 	Opened int64 // nanoseconds
-	// Suspended is when the session was suspended, in nanoseconds, or 0. Release 0.2.0 ignores
-	// it, and closes the session when that expires again.
+	// Suspended is when the session was suspended, in nanoseconds, or 0.
 	Suspended int64
 	// Unused has the inode numbers that a confined session may still use.
 	Unused []inoRange

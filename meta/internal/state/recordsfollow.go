@@ -129,7 +129,7 @@ func (t *txn) inheritRejections(old, n *inode) error {
 }
 
 // dropOutcomes deletes the outcomes of an inode that is reaped, unless history may restore it.
-// Those that an earlier release leaves behind are freed by a repair.
+// Those that release 0.8.0 left behind are freed by a repair.
 func (t *txn) dropOutcomes(ino fs.Ino) error {
 	key := key1(nil, tagOutcome, ino)
 	found, err := exists(t.v, key)

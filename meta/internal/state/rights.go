@@ -272,8 +272,8 @@ func (p *pastInode) access(r kv.Reader, cred *fs.Cred, mask uint32, admitsGuests
 	return s.refuseGuest(r, cred)
 }
 
-// accessAsInFormat4 is Access as release 0.3.0 decides it for an inode in the past. Until the
-// upgrade, all nodes must apply a Tx by this rule.
+// accessAsInFormat4 is Access as release 0.3.0 decided it for an inode in the past. The Txs in a
+// log of format 4 follow this rule.
 func (p *pastInode) accessAsInFormat4(r kv.Reader, cred *fs.Cred, mask uint32) error {
 	err := Access(p.view, &p.n.Attr, cred, mask)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 // This file keeps the notes of type fs.Stray. A note goes when its name does, or when a call has
-// handled its unit, so there are no more notes than names. A leader of an earlier release removes
+// handled its unit, so there are no more notes than names. Release 0.7.0 removed
 // none, so the reader checks each against the tree.
 
 // noteStray records that the file at p has not woken the trigger. key is p, or a folder above it.

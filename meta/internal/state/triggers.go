@@ -54,7 +54,7 @@ func (q *txQueue) putTrigger(op *fs.PutTrigger) error {
 	}
 	if len(op.Source) > 0 {
 		ver.Size, ver.Saved = int64(len(op.Source)), q.tx.Time
-		if q.c.Format >= FormatIndexed { // earlier releases apply the same log, and store no owner
+		if q.c.Format >= FormatIndexed { // the Txs in logs of earlier formats stored no owner
 			ver.Owner, ver.HasOwner = tr.Owner.UID, true
 		}
 		q.v.Set(keyVersion(nil, tagSource, tr.Name, tr.Version), op.Source)
