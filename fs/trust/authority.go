@@ -75,8 +75,7 @@ type Authority struct {
 	system   atomic.Pointer[fs.SystemID] // in that certificate
 	expected atomic.Pointer[Expectation]
 
-	list         memberCache
-	neededFormat atomic.Pointer[func() (int, error)] // see RequireFormat
+	list memberCache
 
 	save  sync.Mutex // held while the file is written; guards Known and wiped
 	wiped bool

@@ -15,7 +15,6 @@ func TestEarlierReleaseCannotJoinNewFormat(t *testing.T) {
 		t.Errorf("a joining node names format %d, but knows %d", knownFormat, meta.NewestFormat)
 	}
 	n := startNode(t, t.TempDir(), false)
-	n.RequireFormat(func() (int, error) { return meta.NewestFormat, nil })
 	token, _, err := n.Token(t.Context(), fs.NodeMember, time.Hour)
 	if err != nil {
 		t.Fatal(err)

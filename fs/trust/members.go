@@ -463,7 +463,7 @@ func (a *Authority) admit(ctx context.Context, q Request) (Answer, error) {
 			"this token is for one folder, which this machine's release does not know; upgrade wakefs on this machine")
 	}
 	if m.Role == fs.NodeMember {
-		if err := a.checkFormat(&q); err != nil {
+		if err := checkFormat(&q); err != nil {
 			return Answer{}, err
 		}
 	}

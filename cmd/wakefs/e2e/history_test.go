@@ -307,7 +307,7 @@ func TestHistoryOnReleasedData(t *testing.T) {
 			n := nodes[len(nodes)-1]
 			const withHistory = 4 // the first format that has it
 			if formatOf(archive) < withHistory {
-				checkWithoutHistory(t, nodes)
+				checkWithoutHistory(t, n)
 			}
 			n.ok("history", "on")
 			n.ok("snapshot", "create", "s")
@@ -319,35 +319,17 @@ func TestHistoryOnReleasedData(t *testing.T) {
 				t.Fatal(want, err)
 			}
 			_, _ = n.shellAs(0, "rm -rf ./*") // immutable files stay
-			format := fmt.Sprint(max(formatOf(archive), withHistory))
-			for _, n := range nodes {
-				n.eventually("the format is "+format, func() error {
-					if b, err := os.ReadFile(n.data + "/meta/FORMAT"); string(b) != format+"\n" {
-						return fmt.Errorf("%q, %v", b, err)
-					}
-					return nil
-				})
-			}
 			nodes[0].prints(list, want)
 			n.ok("fsck")
 		})
 	}
 }
 
-// checkWithoutHistory checks that a file system has no history, and gets none while a node is down.
-func checkWithoutHistory(t *testing.T, nodes []*testNode) {
+// checkWithoutHistory checks that a file system has no history: raising its format starts none.
+func checkWithoutHistory(t *testing.T, n *testNode) {
 	t.Helper()
-	n := nodes[len(nodes)-1]
 	n.refuses(0, "ls .past", "No such file")
 	if _, stderr, code := n.run("snapshot", "create", "s"); code != exitFailed || !strings.Contains(stderr, "history on") {
 		t.Errorf("a snapshot without history: exit %d, %s", code, stderr)
-	}
-	if len(nodes) > 1 {
-		nodes[0].stop()
-		n.status()
-		if _, stderr, code := n.run("history", "on"); code != exitFailed || !strings.Contains(stderr, "does not respond") {
-			t.Errorf("history on while a node is down: exit %d, %s", code, stderr)
-		}
-		nodes[0].start()
 	}
 }

@@ -266,7 +266,6 @@ func TestOffsiteFormats(t *testing.T) {
 func saveCopy(t *testing.T, source, archive string) {
 	b, n := startBucket(t), releasedNodes(t, source)[0]
 	n.start()
-	n.ok("upgrade", "--yes")
 	b.receive(n)
 	n.stop()
 	archive, err := filepath.Abs(archive)

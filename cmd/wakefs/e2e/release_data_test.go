@@ -24,7 +24,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/mount/s3/s3test"
 )
 
@@ -68,7 +67,7 @@ func formatOf(archive string) int { return releasedFormats[filepath.Base(filepat
 
 // TestReleased opens the data directories that each release stored, with all that is in them: a
 // node that was stopped, one that was killed, and three nodes that were killed at once. All of it
-// must still be there after a restart and `wakefs upgrade`.
+// must be there once the leader has raised the format, and after a restart.
 func TestReleased(t *testing.T) {
 	testkit.NeedRoot(t) // the files in them belong to several users
 	saved, err := filepath.Glob("testdata/released/*/*.tar.zst")
@@ -84,11 +83,9 @@ func TestReleased(t *testing.T) {
 			if want.S3 != nil {
 				nodes[0].flags = append(nodes[0].flags, "--s3", testkit.Addr(t))
 			}
-			for _, upgrade := range []bool{false, true} {
+			for range 2 {
 				startAll(nodes...)
-				if upgrade && formatOf(archive) < meta.NewestFormat {
-					nodes[0].upgradeFormat()
-				}
+				nodes[0].expectNewestFormat()
 				for _, n := range nodes {
 					want.compareFiles(t, n)
 					want.compareTriggers(t, n)
@@ -107,20 +104,11 @@ func TestReleased(t *testing.T) {
 	}
 }
 
-// upgradeFormat runs `wakefs upgrade` on a file system that has an old format.
-func (n *testNode) upgradeFormat() {
+// expectNewestFormat checks that the metadata has been raised, in the ways that a script may ask.
+func (n *testNode) expectNewestFormat() {
 	n.t.Helper()
-	n.awaitHealthy()
-	_, stderr, code := n.run("upgrade")
-	if code == exitOK || !strings.Contains(stderr, "no way back") {
-		n.t.Fatalf("upgrade without --yes: exit %d, %s", code, stderr)
-	}
-	for _, terms := range []string{"--read-only", "--reusable", "--quotas"} {
-		n.says(exitFailed, []string{"token", "add", terms}, "run `wakefs upgrade` first")
-	}
-	n.ok("upgrade", "--yes")
-	n.ok("token", "add", "--read-only")
-	n.says(exitOK, []string{"upgrade"}, "the newest")
+	n.says(exitOK, []string{"upgrade", "--yes"}, "The metadata has format 5, the newest.")
+	n.says(exitOK, []string{"upgrade", "--json"}, `"newest"`)
 }
 
 // releasedNodes unpacks an archive and returns its nodes, not yet started. A cluster's addresses

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -27,52 +26,6 @@ func TestRollingUpgrade(t *testing.T) {
 			upgradeUnderLoad(t, release, old)
 			t.Run("compiled", func(t *testing.T) { upgradeWithBuild(t, old) })
 		})
-	}
-}
-
-// TestGoingBack lets release 0.3.0 take its data back from this version, which has written files
-// and changed the disks. After `wakefs upgrade` that release must refuse, and change nothing.
-func TestGoingBack(t *testing.T) {
-	old := buildRelease(t, beforeFormat5)
-	n, disks := diskNode(t)
-	current := n.bin
-	n.bin = old
-	n.start()
-	files := n.writeBlocks("old")
-	n.ok("snapshot", "create", "before")
-	for _, end := range []func(){n.stop, n.kill} {
-		end()
-		n.bin = current
-		n.start()
-		files = append(files, n.writeBlocks(fmt.Sprint("new", len(files), "-"))...)
-		if len(n.flags) == 2*len(disks) {
-			n.ok("disk", "add", n.dir+"/added")
-			n.flags = append(n.flags, "--disk", n.dir+"/added")
-		}
-		end()
-		n.bin = old
-		n.start()
-		n.readBlocks(files)
-		n.ok("fsck")
-	}
-
-	n.stop()
-	n.bin = current
-	n.start()
-	n.upgradeFormat()
-	for _, end := range []func(){n.kill, n.stop} {
-		end()
-		ctx, cancel := context.WithTimeout(t.Context(), timeout)
-		defer cancel()
-		refusal := exec.CommandContext(ctx, old, append([]string{"up", "--data", n.data}, n.flags...)...)
-		out, _ := refusal.CombinedOutput()
-		if refusal.ProcessState.ExitCode() != exitFailed || !strings.Contains(string(out), "format 5") {
-			t.Fatalf("the release on the upgraded data: %v\n%s", refusal.ProcessState, out)
-		}
-		n.start()
-		n.readBlocks(files)
-		n.expect(".past/before/old0", block("old0"))
-		n.ok("fsck")
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/meta"
 )
 
 // The releases that can run beside this version.
@@ -40,7 +39,6 @@ func TestUpgradeFromReleasedData(t *testing.T) {
 func upgradeUnderLoad(t *testing.T, release, old string) {
 	releasedCluster := "testdata/released/" + release + "/cluster"
 	lacksHistory := old != "" && release == beforeHistory
-	hasOldFormat := releasedFormats[release] < meta.NewestFormat
 	testkit.NeedRoot(t) // the released files belong to several users
 	nodes := releasedNodes(t, releasedCluster+".tar.zst")
 	var want released
@@ -91,11 +89,6 @@ func upgradeUnderLoad(t *testing.T, release, old string) {
 		writers[i].start()
 		n.awaitHealthy() // as an operator would, before the next node
 		awaitWrites(-1)
-		if old != "" && hasOldFormat && i < len(nodes)-1 {
-			if _, stderr, code := n.run("upgrade", "--yes"); code != exitFailed {
-				t.Fatalf("upgrade beside a released node: exit %d, %s", code, stderr)
-			}
-		}
 		if lacksHistory && i < len(nodes)-1 {
 			if _, stderr, code := n.run("history", "on"); code != exitFailed {
 				t.Errorf("history on beside a released node: exit %d, %s", code, stderr)
@@ -108,9 +101,7 @@ func upgradeUnderLoad(t *testing.T, release, old string) {
 	if _, err := os.Stat(client.path(".past/upgraded")); (err != nil) != lacksHistory {
 		t.Errorf("only a mount that knows history may show the past: %v", err)
 	}
-	if hasOldFormat {
-		nodes[2].upgradeFormat()
-	}
+	nodes[2].expectNewestFormat()
 	awaitWrites(-1)
 
 	var written []string

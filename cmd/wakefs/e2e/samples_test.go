@@ -17,7 +17,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/examples"
 )
 
@@ -249,18 +248,12 @@ func TestCopiesOfSamplesPassTheirTests(t *testing.T) {
 	}
 }
 
-// Before an upgrade, a node starts without the sample, and says how to get it.
-func TestSampleBeforeAnUpgrade(t *testing.T) {
-	testkit.NeedRoot(t) // the released files belong to several users
-	n := releasedNodes(t, "testdata/released/c5384dd/clean.tar.zst")[0]
-	n.flags = append(n.flags, "--sample", "dedup")
+func TestSampleThatIsInstalled(t *testing.T) {
+	n := newNode(t)
 	n.start()
-	if _, ok := n.triggers()["dedup"]; ok || !strings.Contains(n.log.String(), "run `wakefs upgrade`, and then") {
-		t.Fatalf("dedup is installed: %t; the node printed\n%s", ok, n.log.String())
-	}
-	n.upgradeFormat()
 	n.ok("function", "install", "dedup", "--yes")
 	n.stop()
+	n.flags = append(n.flags, "--sample", "dedup")
 	n.start()
 	if _, err := os.Stat(n.path("triggers/dedup.go")); err == nil {
 		t.Error("--sample has added a second function of the installed one's name")

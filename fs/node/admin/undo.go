@@ -51,7 +51,8 @@ type (
 		OtherCalls       uint64 `json:"other_calls"`
 		// Woke has how many events the undo has queued, by function.
 		Woke map[string]uint64 `json:"woke,omitempty"`
-		// Unrecorded is the age below which no deleted file is kept, until `wakefs upgrade`.
+		// Unrecorded is the age below which no deleted file is kept. Only a leader of release 0.10.0
+		// with metadata format 4 sets it.
 		Unrecorded float64 `json:"unrecorded_below_seconds,omitempty"`
 
 		Outcomes List[UndoOutcome] `json:"outcomes"` // since the last report, newest first

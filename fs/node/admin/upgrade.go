@@ -7,9 +7,9 @@ type Format struct {
 	State string `json:"state"`
 }
 
-// The states of a Format.
+// The states of a Format. Only a leader of release 0.10.0 reports the first two.
 const (
-	FormatOld       = "old" // earlier releases can still take the data back
+	FormatOld       = "old"
 	FormatUpgrading = "upgrading"
 	FormatNewest    = "newest"
 )

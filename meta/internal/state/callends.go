@@ -219,8 +219,8 @@ func (t *txn) noteAside(s *stats, from, to string) error {
 	return err
 }
 
-// rejection returns why a call has rejected its file, or "". A node of release 0.8.0 does not say
-// so when it makes the call for a failure.
+// rejection returns why a call has rejected its file, or "". The Ack in an old log does not say
+// so if the call was for a failure.
 func (q *txQueue) rejection(op *fs.Ack, inv *fs.Invocation) (string, error) {
 	if op.Report.Error != "" || !inv.GivenUp() {
 		return op.Report.Error, nil

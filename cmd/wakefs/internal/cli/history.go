@@ -50,8 +50,7 @@ Without a command, this shows how far back history reaches, and what it costs.`,
 	}
 	on := &cobra.Command{
 		Use: "on", Short: "Keep automatic snapshots, deleted files and undo records",
-		Long: `Keep automatic snapshots, deleted files and undo records. The first time, all nodes must be running
-and upgraded, and release 0.2.0 can never serve the file system again.`,
+		Long: `Keep automatic snapshots, deleted files and undo records.`,
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			q := admin.HistoryRequest{On: true}

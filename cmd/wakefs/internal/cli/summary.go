@@ -92,22 +92,14 @@ func describeScheme(s []string) string {
 }
 
 // printSamples lists the sample functions that were asked for.
-func printSamples(out io.Writer, cfg *node.Config, skipped []string) {
+func printSamples(out io.Writer, cfg *node.Config) {
 	samples := cfg.WantedSamples()
 	if len(samples) == 0 {
 		return
 	}
 	fmt.Fprintln(out, "\nsample functions, in the folder triggers of the mount:")
 	for _, s := range samples {
-		if slices.Contains(skipped, s.Name) {
-			fmt.Fprintf(out, "  %-10s  is not installed\n", s.Name)
-			continue
-		}
 		fmt.Fprintf(out, "  %-10s  %s\n", s.Name, s.About)
-	}
-	if len(skipped) > 0 {
-		fmt.Fprintln(out, "Nodes of earlier releases cannot load the samples. Install this release on all nodes, "+
-			"run `wakefs upgrade`, and then `wakefs function install NAME`.")
 	}
 	fmt.Fprintln(out)
 }

@@ -327,8 +327,6 @@ func (u *undoCommand) advice(r *admin.UndoReport) []string {
 		when(u.inTheWay != 0 && !mayReplay, "Later calls are in the way; `%s` lists what one of them has changed.",
 			commandLine("function", "show", fmt.Sprint(u.inTheWay))),
 		when(u.partialHelps && !q.Partial && !q.Replay && u.inTheWay == 0, "--partial takes back the other changes of the calls that stay."),
-		when(r.Unrecorded > 0, "Files that were less than %v old are not kept, and may be missing; `%s` changes that.",
-			time.Duration(r.Unrecorded*float64(time.Second)), commandLine("upgrade")),
 		when(r.Running > 0, "This version has %s, which may yet change files; roll back or wait, and repeat this command.",
 			plural(r.Running, "running call", "running calls")),
 		when(r.Live && !q.Redo && !none, "This version is still live: correct the script, or run `wakefs function disable %s`.",

@@ -284,7 +284,7 @@ func serve(ctx context.Context, n *node.Node, cfg *node.Config, out io.Writer) e
 	if err := summary(&st, cfg, n, out); err != nil {
 		return err
 	}
-	printSamples(out, cfg, n.SkippedSamples())
+	printSamples(out, cfg)
 	var unmounted <-chan struct{}
 	if cfg.Mount != "" {
 		unmounted = mountpoint.Announce(cfg.Mount, mountpoint.Origin{Data: abs(cfg.Data)}, n.Unmounted())

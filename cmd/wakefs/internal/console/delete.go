@@ -65,9 +65,6 @@ func (r *request) trashAdvice() (text string, keeps bool) {
 			"Only a snapshot may have a copy.", false
 	case st.History.State != admin.HistoryOn:
 		return "History is not on, so this cannot be undone. Only a snapshot may have a copy.", false
-	case st.Format == nil || st.Format.State == admin.FormatOld:
-		return trashKeeps(st.History) + " Until this file system is upgraded, " +
-			"files that are only seconds old cannot be brought back.", true
 	}
 	return trashKeeps(st.History), true
 }

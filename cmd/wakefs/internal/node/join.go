@@ -106,12 +106,3 @@ func (n *Node) checkDisksOf(system fs.SystemID) error {
 	}
 	return nil
 }
-
-// neededFormat returns the metadata format that a joining node must know, or 0.
-func (n *Node) neededFormat() (int, error) {
-	format, err := n.meta.Format()
-	if err != nil || !format.Begun {
-		return 0, err
-	}
-	return meta.NewestFormat, nil
-}

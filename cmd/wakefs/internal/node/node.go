@@ -133,8 +133,6 @@ type Node struct {
 	meter       usage.Meter
 	metricsAddr string
 	stopMetrics func() error
-
-	skippedSamples []string // set while the node opens
 }
 
 // newNode returns a node of which no part is open yet.

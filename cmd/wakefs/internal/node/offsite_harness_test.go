@@ -191,11 +191,10 @@ func (b *watchedBucket) List(ctx context.Context, prefix string, visit func(buck
 // A loneSite is a file system of one node.
 type loneSite struct {
 	*scenario
-	cfg       Config
-	oldFormat bool
-	skew      atomic.Int64         // ns by which its clock is ahead
-	disks     map[string]*disk.Mem // by path
-	node      *Node                // nil while it is stopped
+	cfg   Config
+	skew  atomic.Int64         // ns by which its clock is ahead
+	disks map[string]*disk.Mem // by path
+	node  *Node                // nil while it is stopped
 }
 
 func (c *scenario) newSite(disks int) *loneSite {
@@ -230,7 +229,7 @@ func (s *loneSite) tryStart() (err error) {
 	env.clock = func() int64 { return s.now().UnixNano() + s.skew.Load() }
 	env.newPool = func(worker.Options) pool { return inProcess{} }
 	env.openLog = func(string) (*calllog.Log, error) { return calllog.OpenLog("") }
-	env.tuneMeta = func(o *meta.Options) { o.Reserve, o.OldFormat = 1<<20, s.oldFormat }
+	env.tuneMeta = func(o *meta.Options) { o.Reserve = 1 << 20 }
 	env.dialBucket = s.dial
 	log := slog.New(slog.NewTextHandler(s.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	s.node, err = open(context.Background(), s.cfg, env, log.With("site", s.cfg.Data))

@@ -432,19 +432,6 @@ func TestOffsiteWithOlderMetadata(t *testing.T) {
 	})
 }
 
-func TestOffsiteAfterUpgrade(t *testing.T) {
-	runScenario(t, func(c *scenario) {
-		s := c.newSite(1)
-		s.oldFormat = true
-		s.start().write("/a")
-		c.refused(s.set(newCopyAt(mainURL, 0)), "wakefs upgrade")
-		c.must(s.node.meta.Upgrade(c.Context()))
-		c.must(s.set(newCopyAt(mainURL, 0)))
-		s.sync()
-		c.restored(3, OffsiteRestore{}).has("/a")
-	})
-}
-
 // lateFile takes more than one pack.
 const lateFile = 16 << 20
 

@@ -46,10 +46,6 @@ func (c *Config) checkSamples() error {
 	return nil
 }
 
-// SkippedSamples returns the names of the wanted samples that are not installed because the
-// metadata has not been upgraded. Nodes of earlier releases could not load them.
-func (n *Node) SkippedSamples() []string { return n.skippedSamples }
-
 // installSamples creates the folder that each wanted sample watches, and its missing scripts.
 func (n *Node) installSamples(ctx context.Context, owner *fs.Cred) error {
 	exists := func(name string) bool {
@@ -59,10 +55,6 @@ func (n *Node) installSamples(ctx context.Context, owner *fs.Cred) error {
 	for _, s := range n.cfg.WantedSamples() {
 		if exists(s.Name + "/" + s.Name + ".go") {
 			continue // function install has put it into a folder
-		}
-		if !exists(s.Name+".go") && !n.meta.Upgraded() {
-			n.skippedSamples = append(n.skippedSamples, s.Name)
-			continue
 		}
 		if len(s.Folders) > 0 {
 			if _, err := n.front.Files().MkdirAll(ctx, owner, s.Folders[0], 0o755); err != nil {

@@ -21,7 +21,6 @@ func (n *Node) newServer() *wire.Server {
 		Foreground: &n.metrics.Users,
 	})
 	n.served.Node, n.served.AdmitMount = n.meta, n.admitMount
-	n.trust.RequireFormat(n.neededFormat)
 	n.wire.ServeMeta(&n.served)
 	n.wire.ServeRaft(n.raft)
 	n.wire.ServeShards(n.servers) // including remote disks, for clients that reach only this node

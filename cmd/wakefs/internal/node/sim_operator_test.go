@@ -28,9 +28,6 @@ type operator struct {
 const maxNodes = 5
 
 func (s *simulation) operate(rng *rand.Rand) {
-	if s.oldFormat {
-		operator{s, split(rng)}.upgradeFormat()
-	}
 	if s.offsite != nil {
 		s.offsite.start()
 	}
@@ -204,19 +201,6 @@ func (o operator) upgrade() {
 		o.restartAfter(x, upTo(o.rng, 5*time.Second))
 		x.busy.Unlock()
 	}
-}
-
-// upgradeFormat runs `wakefs upgrade` until it has finished.
-func (o operator) upgradeFormat() {
-	time.Sleep(upTo(o.rng, 30*time.Second))
-	o.stir(o.rng)
-	o.logf("the metadata is upgraded")
-	o.until("the upgrade has finished", func() error {
-		if format, _ := ask[admin.Format](o, "upgrade", admin.UpgradeRequest{}); format.State != admin.FormatNewest {
-			return fmt.Errorf("the format is %+v", format)
-		}
-		return nil
-	})
 }
 
 // moveAddress restarts a node at a new address.

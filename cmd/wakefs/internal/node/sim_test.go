@@ -104,7 +104,6 @@ type simulation struct {
 	tuneChunks   func(*chunks.Options)
 	brokeDisk    bool // the operator has destroyed a disk that was in use
 	keepsHistory bool
-	oldFormat    bool // the file system is created without format 5
 	archivist    *archivist
 	overwriter   *overwriter
 	offsite      *offsiteKeeper // nil without an off-site copy
@@ -158,7 +157,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 	if seed <= quickSeeds { // an hour takes half a minute of CPU time
 		s.longestFault = 3 * time.Minute
 	}
-	s.keepsHistory, s.oldFormat = seed%4 != 0, seed%5 == 0
+	s.keepsHistory = seed%4 != 0
 	s.workload.init()
 	if hasOffsiteCopy(seed) {
 		s.offsite = newOffsiteKeeper(s, seed)
@@ -174,7 +173,6 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 	s.tuneMeta = func(o *meta.Options) {
 		o.ServerAway, o.SnapshotBytes, o.RetainBytes, o.Retention = away, snapshot, retain, entries
 		o.Reserve, o.Cache, o.BlockCache = 1<<20, 1<<20, 1<<20
-		o.OldFormat = s.oldFormat
 	}
 	s.logf("shards move after %v; a raft snapshot every %d bytes", away, snapshot)
 	return s

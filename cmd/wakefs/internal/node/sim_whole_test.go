@@ -58,7 +58,6 @@ func newMailroom(s *simulation) *mailroom {
 	m := &mailroom{simulation: s, programs: make(map[*machine]*sync.RWMutex), callsRNG: split(s.rng)}
 	s.handler = m.archive
 	s.window = pick(s.rng, 1, 2, 4, 4, 0)
-	s.oldFormat = false
 	s.offsite = nil
 
 	tune := s.tuneMeta

@@ -48,13 +48,7 @@ func (j *Janitor) clean(ctx context.Context, victims []fs.Victim) (failed error)
 	for _, id := range groups {
 		write := j.writerFor(id)
 		for _, batch := range batches(byGroup[id]) {
-			var err error
-			if batch[0].Files == nil {
-				err = j.move(ctx, batch, write)
-			} else {
-				_, err = j.rewrite(ctx, relocations(batch[0].Files), changeRetries, write)
-			}
-			failed = cmp.Or(failed, err)
+			failed = cmp.Or(failed, j.move(ctx, batch, write))
 		}
 	}
 	return failed
@@ -86,23 +80,15 @@ func (j *Janitor) isSettled(pg *fs.PG) bool {
 	return len(pg.Next) == 0
 }
 
-// batches splits victims into runs whose data fits into one stripe. A victim that is moved file by
-// file stays alone: moving the data of different times in one Tx would make history keep a copy.
+// batches splits victims into runs whose data fits into one stripe.
 func batches(victims []fs.Victim) (list [][]fs.Victim) {
 	for len(victims) > 0 {
 		n, size := 1, victims[0].UsedBytes()
-		for n < len(victims) && victims[0].Files == nil && size+victims[n].UsedBytes() <= fs.MaxStripe {
+		for n < len(victims) && size+victims[n].UsedBytes() <= fs.MaxStripe {
 			size += victims[n].UsedBytes()
 			n++
 		}
 		list, victims = append(list, slices.Clone(victims[:n])), victims[n:]
-	}
-	return list
-}
-
-func relocations(files []fs.FileExtents) (list []*relocation) {
-	for _, f := range files {
-		list = append(list, &relocation{ino: f.Ino, version: f.DataVersion, from: f.Extents})
 	}
 	return list
 }

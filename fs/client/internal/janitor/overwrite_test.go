@@ -33,9 +33,8 @@ func TestOverwriting(t *testing.T) {
 		meta.Options
 		hosts []int
 	}{
-		"one host":       {meta.Options{History: true, SnapshotEvery: 10 * time.Second}, []int{3}},
-		"three hosts":    {meta.Options{}, []int{1, 1, 1}},
-		"earlier format": {meta.Options{History: true, SnapshotEvery: 10 * time.Second, OldFormat: true}, []int{3}},
+		"one host":    {meta.Options{History: true, SnapshotEvery: 10 * time.Second}, []int{3}},
+		"three hosts": {meta.Options{}, []int{1, 1, 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			testkit.Simulate(t, func(t *testing.T) {

@@ -58,7 +58,6 @@ type Server struct {
 	tokens   tokenHandlers
 	triggers triggerHandlers
 	undo     undoHandlers
-	upgrade  upgradeHandlers
 	users    userHandlers
 	watch    watchHandlers
 	web      webHandlers
@@ -182,7 +181,7 @@ func (s *Server) calls() map[string]call {
 	serveOnLeader(r, admin.StopOffsite, s.offsite.off)
 	serveOnLeader(r, admin.ShowOffsite, s.offsite.status)
 	serveOnLeader(r, admin.Protect, s.protect.protect)
-	serveOnLeader(r, admin.UpgradeFormat, s.upgrade.upgrade)
+	serveOnLeader(r, admin.UpgradeFormat, upgrade)
 	serveOnLeader(r, admin.ListActivity, s.triggers.triggerActivity)
 	serveOnLeader(r, admin.ShowRecent, s.triggers.triggerRecent)
 	serveOnLeader(r, admin.TryScript, s.triggers.triggerTry)

@@ -95,7 +95,7 @@ func (s *Server) Bind(p Parts) {
 	}
 	s.grants = grantHandlers{store: p.Grants, peers: p.Peers, programs: p.Programs, routes: s.calls(), log: p.Log}
 	s.grants.lookForImages = p.LookForImages
-	s.history = historyHandlers{meta: p.Meta, session: p.Session, reporter: &s.reporter}
+	s.history = historyHandlers{meta: p.Meta, session: p.Session}
 	s.links = linkHandlers{links: p.Links}
 	s.logs = logHandlers{session: p.Session, output: p.Output, router: p.Router, peers: p.Peers, log: p.Log}
 	s.mounts = mountHandlers{meta: p.Meta, forward: &s.forward, removals: &s.removals}
@@ -112,7 +112,7 @@ func (s *Server) Bind(p Parts) {
 	}
 	s.offsite = offsiteHandlers{service: p.Offsite, leads: p.Meta.Leads}
 	s.peer = peerHandlers{meta: p.Meta, scrubber: p.Scrubber, run: p.Functions.ServeRun}
-	s.protect = protectHandlers{session: p.Session, upgraded: p.Meta.Upgraded, status: &s.status, clock: p.Clock}
+	s.protect = protectHandlers{session: p.Session, status: &s.status, clock: p.Clock}
 	s.s3 = s3Handlers{session: p.Session, keys: p.S3Keys, users: p.Users, endpoint: p.S3Endpoint}
 	s.secrets = secretHandlers{secrets: p.Functions.Secrets, clock: p.Clock}
 	s.status = statusHandlers{
@@ -124,7 +124,7 @@ func (s *Server) Bind(p Parts) {
 		listQuotas:    s.forward.toLeader(wire.Quotas, jsonCall(s.quotas.quota)),
 	}
 	s.tokens = tokenHandlers{
-		trust: p.Trust, session: p.Session, files: p.Files, users: p.Users, reporter: &s.reporter, upgraded: p.Meta.Upgraded,
+		trust: p.Trust, session: p.Session, files: p.Files, users: p.Users,
 	}
 	s.triggers = triggerHandlers{
 		session: p.Session, files: p.Files, output: p.Output, logs: &s.logs,
@@ -143,7 +143,6 @@ func (s *Server) Bind(p Parts) {
 	s.undo = undoHandlers{
 		meta: p.Meta, triggers: &s.triggers, files: &s.files, running: make(chan struct{}, 1), rehearsing: make(chan struct{}, 1),
 	}
-	s.upgrade = upgradeHandlers{meta: p.Meta, session: p.Session, reporter: &s.reporter}
 	s.quotas = quotaHandlers{meta: p.Meta, files: p.Files}
 	s.users = userHandlers{users: p.Users, consoleURL: p.ConsoleURL, homes: homes{
 		files: client.New(client.Options{Meta: p.Session, Stripes: p.Files.Stripes(), Clock: p.Clock}),

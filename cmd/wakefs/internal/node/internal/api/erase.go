@@ -38,13 +38,7 @@ const eraseCopies = 4
 
 // erase runs on the leader.
 func (h *eraseHandlers) erase(ctx context.Context, _ struct{}) (out admin.Erased, err error) {
-	format, err := h.meta.Format()
-	if err == nil && !format.Complete {
-		err = fs.Errorf("erase", fs.KindUnsupported, "", "this needs metadata format %d; run `wakefs upgrade`", meta.NewestFormat)
-	}
-	if err == nil {
-		err = h.reporter.checkReleases(ctx, h.session, "erase", "", func(*report) bool { return true })
-	}
+	err = h.checkNodes(ctx)
 	if err == nil {
 		out.Open, err = h.meta.AwaitDeletions(ctx)
 	}
@@ -55,6 +49,23 @@ func (h *eraseHandlers) erase(ctx context.Context, _ struct{}) (out admin.Erased
 		out.Nodes, err = h.eraseNodes(ctx)
 	}
 	return out, err
+}
+
+// checkNodes returns an error unless every node responds.
+func (h *eraseHandlers) checkNodes(ctx context.Context) error {
+	members, err := h.session.Members(ctx)
+	if err != nil {
+		return err
+	}
+	reports := h.reporter.collect(ctx)
+	for _, m := range members {
+		hasRun := m.Role == fs.NodeMember && m.Addr != ""
+		if r := reports[m.ID]; hasRun && (r == nil || r.Starting) {
+			return fs.Errorf("erase", fs.KindConflict, "", "node %s (%s) does not respond, so its disks cannot be erased; "+
+				"bring it back, or remove it with `wakefs node remove`", m.Name, m.Addr)
+		}
+	}
+	return nil
 }
 
 // eraseNodes has one node after the other erase its disks, and returns how many have.

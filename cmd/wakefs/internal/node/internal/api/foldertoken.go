@@ -30,11 +30,6 @@ func (h *tokenHandlers) tokenForFolder(ctx context.Context, q admin.TokenRequest
 	if err != nil {
 		return admin.Token{}, err
 	}
-	err = h.reporter.checkReleases(ctx, h.session, "token", "runs a release that would refuse this token; upgrade it first",
-		func(r *report) bool { return r.KnowsFolderTokens })
-	if err != nil {
-		return admin.Token{}, err
-	}
 
 	var t admin.Token
 	const writeAndSearch = 3

@@ -13,9 +13,8 @@ import (
 
 // historyHandlers serve `wakefs snapshot` and `wakefs history`, on the leader.
 type historyHandlers struct {
-	meta     *meta.Node
-	session  fs.Meta
-	reporter *reporter
+	meta    *meta.Node
+	session fs.Meta
 }
 
 var historyStates = map[fs.HistoryMode]string{
@@ -67,9 +66,6 @@ func (h *historyHandlers) set(ctx context.Context, q admin.HistoryRequest) (admi
 		if !q.On {
 			return h.describe(ctx, 0)
 		}
-		if err := h.checkNodes(ctx); err != nil {
-			return admin.History{}, err
-		}
 		minAge = meta.DefaultMinAge
 	}
 	if q.On {
@@ -93,24 +89,12 @@ func (h *historyHandlers) keep(ctx context.Context, q admin.RetentionRequest) (o
 		return out, fs.Errorf("history", fs.KindInvalid, "", "it has not been started; run `wakefs history on` first")
 	}
 
-	err = h.reporter.checkReleases(ctx, h.session, "history", "runs a release without this setting; upgrade it first",
-		func(r *report) bool { return r.KnowsRetention })
-	if err != nil {
-		return out, err
-	}
-
 	keep := meta.Retention{Records: cmp.Or(q.Trash, was.Keep.Records), Snapshots: cmp.Or(q.Snapshots, was.Keep.Snapshots)}
 	expiry, err := h.meta.Expiring(ctx, keep)
 	if err == nil && !q.DryRun {
 		err = h.meta.SetRetention(ctx, keep)
 	}
 	return admin.Expiring{UndoRecords: expiry.Records, Snapshots: expiry.Snapshots}, err
-}
-
-// checkNodes returns an error unless every node says that it knows history.
-func (h *historyHandlers) checkNodes(ctx context.Context) error {
-	return h.reporter.checkReleases(ctx, h.session, "start history", "runs a release without history; upgrade it first",
-		func(r *report) bool { return r.KnowsHistory })
 }
 
 func (h *historyHandlers) commit(ctx context.Context, op fs.Op) error {

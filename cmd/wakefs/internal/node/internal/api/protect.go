@@ -12,17 +12,16 @@ import (
 
 // protectHandlers serve `wakefs protect`. They run on the leader.
 type protectHandlers struct {
-	session  fs.Meta
-	upgraded func() bool // no node of an older release can lead
-	status   *statusHandlers
-	clock    func() int64
+	session fs.Meta
+	status  *statusHandlers
+	clock   func() int64
 }
 
 // protect changes the setting as requested, and reports on it.
 func (h *protectHandlers) protect(ctx context.Context, q admin.ProtectRequest) (admin.ProtectAnswer, error) {
 	old, setting, err := h.requested(ctx, q)
-	if err == nil && setting != old.WithDefaults() {
-		err = h.store(ctx, old, setting, q.DryRun)
+	if err == nil && setting != old.WithDefaults() && !q.DryRun {
+		err = h.store(ctx, old, setting)
 	}
 	if err != nil {
 		return admin.ProtectAnswer{}, err
@@ -64,17 +63,8 @@ func (h *protectHandlers) requested(ctx context.Context, q admin.ProtectRequest)
 	return old, next.WithDefaults(), err
 }
 
-// store replaces the setting old, or in a dry run only checks that it could. It fails with
-// KindConflict if that has changed meanwhile.
-func (h *protectHandlers) store(ctx context.Context, old, next fs.Protection, dryRun bool) error {
-	if !h.upgraded() {
-		return fs.Errorf("protect", fs.KindInvalid, "",
-			"nothing was changed, because a node of an older release could still lead this file system, and would "+
-				"ignore the setting: upgrade all nodes, and run `wakefs upgrade` first")
-	}
-	if dryRun {
-		return nil
-	}
+// store replaces the setting old. It fails with KindConflict if that has changed meanwhile.
+func (h *protectHandlers) store(ctx context.Context, old, next fs.Protection) error {
 	op := &fs.PutNote{Name: fs.ProtectionNote, Value: next.Append(nil)}
 	if old != (fs.Protection{}) {
 		op.Old = old.Append(nil)

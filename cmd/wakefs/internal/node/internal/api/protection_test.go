@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"strings"
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
@@ -51,22 +50,14 @@ func TestProtectNeedsTheUpgrade(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	upgraded := false
-	h := protectHandlers{session: session, upgraded: func() bool { return upgraded }, clock: func() int64 { return 1 }}
+	h := protectHandlers{session: session, clock: func() int64 { return 1 }}
 	set := func(q admin.ProtectRequest) error {
 		old, next, err := h.requested(ctx, q)
 		if err != nil {
 			return err
 		}
-		return h.store(ctx, old, next, q.DryRun)
+		return h.store(ctx, old, next)
 	}
-	for _, dryRun := range []bool{false, true} {
-		err := set(admin.ProtectRequest{Failures: 2, DryRun: dryRun})
-		if err == nil || !strings.Contains(err.Error(), "`wakefs upgrade`") {
-			t.Errorf("before the upgrade, with dry run %v: %v", dryRun, err)
-		}
-	}
-	upgraded = true
 	for _, q := range []admin.ProtectRequest{{Failures: 3}, {Failures: -1}, {Against: "rack"}} {
 		if err := set(q); fs.KindOf(err) != fs.KindInvalid {
 			t.Errorf("%+v: %v", q, err)

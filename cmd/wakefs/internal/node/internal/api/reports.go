@@ -57,7 +57,7 @@ type report struct {
 	KnowsRetention bool `json:"knows_retention,omitempty"`
 	// KnowsFolderTokens is false for a release that refuses the tokens for one folder.
 	KnowsFolderTokens bool `json:"knows_folder_tokens,omitempty"`
-	// Format is nil if its replica has stopped, or its release has no format 5.
+	// Format is the format in which it serves the metadata when it leads.
 	Format *admin.Format `json:"format,omitempty"`
 	// Space, History and Offsite are sent only by the leader.
 	Space   *admin.Space        `json:"space,omitempty"`
@@ -128,7 +128,7 @@ func (h *reporter) own() report {
 	r.Unwritable = h.disks.Unwritable()
 	since, reads, writes := h.disks.Traffic()
 	r.Traffic = &admin.Traffic{Since: since, Reads: admin.Transfers(reads), Writes: admin.Transfers(writes)}
-	r.Format = formatOf(h.meta)
+	r.Format = new(servedFormat)
 	r.Mistaken = h.peers.Mistaken()
 	var err error
 	if r.Replica, err = h.meta.Condition(); err != nil {

@@ -13,12 +13,10 @@ import (
 
 // tokenHandlers serve `wakefs token` and admit machines that present a token.
 type tokenHandlers struct {
-	trust    *trust.Authority
-	session  fs.Meta
-	files    *client.Client
-	users    *account.Store
-	reporter *reporter
-	upgraded func() bool // no node of an older release can serve the metadata
+	trust   *trust.Authority
+	session fs.Meta
+	files   *client.Client
+	users   *account.Store
 }
 
 // tokenNew creates a token.
@@ -31,11 +29,6 @@ func (h *tokenHandlers) tokenNew(ctx context.Context, q admin.TokenRequest) (adm
 	role, ok := trust.RoleOf(cmp.Or(q.Role, "mount"))
 	if !ok {
 		return admin.Token{}, fs.Errorf("token", fs.KindInvalid, "", "invalid role %q: expected mount or node", q.Role)
-	}
-	if q.Terms != (trust.Terms{}) && !h.upgraded() {
-		return admin.Token{}, fs.Errorf("token", fs.KindInvalid, "",
-			"no token was made, because a node of an older release could still serve this file system, and would "+
-				"take it for an ordinary one: upgrade all nodes, and run `wakefs upgrade` first")
 	}
 	if err := q.Check(role); err != nil {
 		return admin.Token{}, fs.E("token", fs.KindInvalid, "", err)
@@ -56,13 +49,5 @@ func (h *tokenHandlers) tokenList(ctx context.Context, _ struct{}) ([]trust.Memb
 }
 
 func (h *tokenHandlers) admit(ctx context.Context, q trust.Request) (trust.Answer, error) {
-	if len(q.Key) == 0 && !q.History { // a node of an earlier release
-		if _, err := h.session.GetAttr(ctx, fs.PastIno); err == nil {
-			return trust.Answer{}, fs.Errorf("join", fs.KindUnsupported, "",
-				"this file system keeps history, which the joining node's release does not know; upgrade that node")
-		} else if fs.KindOf(err) != fs.KindNotFound {
-			return trust.Answer{}, err
-		}
-	}
 	return h.trust.Admit(ctx, q)
 }

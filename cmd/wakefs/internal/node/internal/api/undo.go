@@ -68,7 +68,6 @@ func (h *undoHandlers) undo(ctx context.Context, req []byte, w io.Writer) error 
 		r.Version, r.Total, r.Undone, r.Partly, r.Left = p.Version, p.Total, p.Undone, p.Partly, p.Left
 		r.Already, r.Queued, r.OtherOverwritten, r.OtherCalls = p.Already, p.Queued, p.OtherOverwritten, p.OtherCalls
 		r.Later, r.Unselected = p.Later, p.Unselected
-		r.Unrecorded = time.Duration(p.Unrecorded).Seconds()
 		err := writeLine(w, &r)
 		r.Outcomes, sent = nil, time.Now()
 		size = 0

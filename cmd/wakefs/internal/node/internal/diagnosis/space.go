@@ -59,16 +59,9 @@ func SpaceRemarks(f Facts) []admin.Problem {
 	if st.Space != nil && st.Space.Short && (st.Space.Full || st.Space.Snapshots > 0) {
 		d.add(admin.RemarkShortOfSpace, "", "little space is left", d.fullAdvice())
 	}
-	if st.Format == nil {
-		return d.found
-	}
-	switch st.Format.State {
-	case admin.FormatOld:
-		d.add(admin.RemarkOldFormat, "",
-			"the metadata has an earlier format, in which overwritten data that clones or snapshots share is not freed",
-			"once you will not go back to an earlier release, run", "upgrade")
-	case admin.FormatUpgrading:
-		d.add(admin.RemarkOldFormat, "", "the metadata is being upgraded", "to wait for that, run", "upgrade")
+	if st.Format != nil && st.Format.State != admin.FormatNewest { // the leader runs release 0.10.0
+		d.add(admin.RemarkOldFormat, "", "the metadata has an earlier format",
+			"upgrade the other nodes; the first upgraded node that leads raises the format")
 	}
 	return d.found
 }

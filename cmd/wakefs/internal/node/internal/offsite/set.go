@@ -61,9 +61,6 @@ func (s *Service) Set(ctx context.Context, q admin.OffsiteRequest) (admin.Recove
 
 func (s *Service) planChange(ctx context.Context, q admin.OffsiteRequest) (c *change, err error) {
 	c = &change{OffsiteRequest: q}
-	if format, err := s.o.Meta.Format(); err != nil || !format.Complete {
-		return nil, cmp.Or(err, fmt.Errorf("an off-site copy needs metadata format %d; run `wakefs upgrade`", meta.NewestFormat))
-	}
 	if c.term, err = s.o.Meta.Term(); err != nil {
 		return nil, err
 	}
