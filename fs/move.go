@@ -9,12 +9,12 @@ import "context"
 // One Move changes a bounded number of references. If some remain, OpResult.ID is 1, and the caller
 // repeats it without Stripes.
 //
-// A Move with Inline has no Ranges, is alone in its Tx, takes one step, and works in every format.
+// A Move with Inline has no Ranges, is alone in its Tx, and takes one step.
 // It points the records that still hold the copied data to To, and leaves the others alone. Extents
 // that follow each other in Inline, in their file and in To become one.
 //
 // Errors: KindConflict (To has lost its last reference since the previous step), KindInvalid,
-// KindUnsupported (an earlier format).
+// KindUnsupported (in a speculation).
 type Move struct {
 	To      StripeID
 	Ranges  []MovedRange // sorted by From and Off, without overlaps
@@ -87,8 +87,6 @@ func (o *Move) decode(d *Decoder) {
 type Victim struct {
 	Stripe
 	Used []StripeRange // the union of all references, sorted
-	// Files is set only before format 5, when there is no Move. It lists every reference.
-	Files []FileExtents
 }
 
 // UsedBytes returns the total length of Used.
@@ -97,13 +95,6 @@ func (v *Victim) UsedBytes() (n int64) {
 		n += int64(r.Len)
 	}
 	return n
-}
-
-// FileExtents are some of the extents that a file had at one version, sorted by offset.
-type FileExtents struct {
-	Ino         Ino
-	DataVersion Version
-	Extents     []Extent
 }
 
 // VictimSource chooses the stripes that a janitor empties. The metadata node in the janitor's
