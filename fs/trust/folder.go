@@ -11,10 +11,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// A node of release 0.5.0 or earlier takes any member that it knows for a full mount. So it must
-// not know one that is confined to a folder. folderMark follows the hash of such a token's secret,
-// which then matches no secret there, and the ID in such a certificate, which names no member
-// there. This release refuses both once an earlier one has dropped the folder from the record.
+// folderMark follows the hash of the secret of a token for one folder, and the ID in its machine's
+// certificate. Both are refused if the record has no folder, which release 0.5.0 may have dropped.
 const folderMark = ".folder"
 
 // markOf returns folderMark, or "" if the member has no folder.

@@ -95,7 +95,7 @@ type nodeCert struct {
 	authority  [sha256.Size]byte
 	chain      []*x509.Certificate
 	node       string
-	system     fs.SystemID // empty if the node runs an earlier release
+	system     fs.SystemID // empty until the node knows it
 	generation generation
 }
 
@@ -189,14 +189,14 @@ func Successor(
 }
 
 // SystemAt returns the file system ID that the node at addr claims. It returns "" if the node does
-// not respond or runs an earlier release.
+// not respond or does not know it yet.
 func SystemAt(ctx context.Context, addr string) (system fs.SystemID) {
 	probeAll(ctx, []string{addr}, func(o *nodeCert) bool { system = o.system; return true })
 	return system
 }
 
 // FindRunning returns the address of a running node of the file system among addrs, or "" if it
-// finds none. A node of an earlier release does not name its file system, and always matches.
+// finds none. A node that does not know its file system yet always matches.
 func FindRunning(ctx context.Context, system fs.SystemID, addrs []string) string {
 	return probeAll(ctx, addrs, func(o *nodeCert) bool { return len(o.chain) == 2 && cmp.Or(o.system, system) == system })
 }

@@ -62,8 +62,7 @@ func (a *Authority) answerRemoval(ctx context.Context, id string) (Answer, error
 }
 
 // RemovedAt reports whether the node at addr has a record of this node's removal. It asks without
-// a certificate, since a revoked one is good for no request. A node of release 0.3.0 or earlier
-// keeps no such record, and responds with KindPermission.
+// a certificate, since a revoked one is good for no request.
 func (a *Authority) RemovedAt(ctx context.Context, addr string) (bool, error) {
 	resp, err := requestAdmission(ctx, sha256.Sum256(a.Cert), addr, Request{Member: a.node, AskRemoved: true, History: true})
 	return resp.Removed, err

@@ -9,9 +9,8 @@ import (
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 )
 
-// A node of release 0.5.0 would ignore a new field of a user, and drop it when it changes any user.
-// So a suspended user is stored with this mark after her name. Every release folds a name before it
-// looks for it, so the capital letter lets none find her. The space keeps the order of the names.
+// Since release 0.6.0, a suspended user is stored with this mark after her name. No folded name has
+// a capital letter, and the space keeps the order of the names.
 const suspendedMark = " (Suspended)"
 
 // storedUser is a User without its methods.

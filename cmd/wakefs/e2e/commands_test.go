@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// TestListAddRemove adds, lists and removes a thing of each kind, with the present spellings of the
-// commands and with the earlier ones.
+// TestListAddRemove adds, lists and removes a thing of each kind, with each spelling of the commands.
 func TestListAddRemove(t *testing.T) {
 	n := startNode(t)
 	n.write("home/key", "a long value")
@@ -17,7 +16,6 @@ func TestListAddRemove(t *testing.T) {
 		{"secret add s1 --file " + key, "secret list", "secret remove s1", "s1"},
 		{"secret set s2 --file " + key, "secret list", "secret remove s2", "s2"},
 		{"snapshot add s3", "snapshot list", "snapshot remove s3", "s3"},
-		{"snapshot add s4", "snapshot list", "snapshot remove s4", "s4"},
 		{"quota add /home 5GiB", "quota list", "quota remove /home", "5.0 GiB"},
 		{"quota add /home --files 777", "quota list /home --json", "quota remove /home", "777"},
 		{"quota /home 6GiB", "quota", "quota /home --remove", "6.0 GiB"},
@@ -32,18 +30,13 @@ func TestListAddRemove(t *testing.T) {
 		}
 	}
 
-	for add, remove := range map[string]string{"token add --role node": "remove", "token": "revoke"} {
+	for _, add := range []string{"token add --role node", "token"} {
 		n.ok(strings.Fields(add)...)
 		_, rows, _ := strings.Cut(n.ok("token", "list"), "\n")
 		id, _, _ := strings.Cut(rows, " ")
-		n.ok("token", remove, id)
+		n.ok("token", "remove", id)
 		n.says(exitOK, []string{"token", "list"}, "No tokens")
 	}
-
-	// Before quota had subcommands, their names meant folders.
-	n.write("home/list/file", "")
-	t.Chdir(n.path("home"))
-	n.says(exitOK, []string{"quota", "list", "7GiB"}, "/home/list ", "7.0 GiB")
 }
 
 // TestChosenSamples checks that --sample installs only what it names.

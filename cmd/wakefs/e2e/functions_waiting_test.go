@@ -72,7 +72,7 @@ func TestWaitingJourney(t *testing.T) {
 
 	const advice = "no node may run ffmpeg: run `wakefs function allow video` on a node"
 	for _, command := range []string{"list", "show video", "waiting", "why /videos/a.mov"} {
-		n.shows("trigger "+command, advice)
+		n.shows("function "+command, advice)
 	}
 	var stderr logBuffer
 	wait := wakefsCommand(t.Context(), "function", "wait", "video", "--data", n.data)

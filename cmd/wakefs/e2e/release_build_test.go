@@ -52,8 +52,8 @@ func TestMakeRelease(t *testing.T) {
 	c := cloneOf(t, repoRoot)
 	for _, step := range []struct{ change, refusal string }{
 		{"touch stray", "commit or remove"},
-		{"rm stray", "cmd/wakefs/internal/node/version.go"},
-		{`sed -i 's/^const release = .*/const release = "9.8.7"/' cmd/wakefs/internal/node/version.go` + commitAll, "first section"},
+		{"rm stray", "fs/wire/release.go"},
+		{`sed -i 's/^const ReleaseVersion = .*/const ReleaseVersion = "9.8.7"/' fs/wire/release.go` + commitAll, "first section"},
 		{`sed -i '1a ## 9.8.7 (2027-01-01)' CHANGELOG.md` + commitAll, "no change"},
 		{`sed -i '2a ### Fixed\n### Fixed\n- A [fault](README.md).' CHANGELOG.md` + commitAll, "twice"},
 		{`sed -i 3d CHANGELOG.md` + commitAll, "table of releases"},

@@ -71,7 +71,7 @@ type (
 		Errors funcapi.ScriptErrors `json:"errors,omitempty"` // why it would be refused
 		Call   *Entry               `json:"call,omitempty"`
 		Asleep bool                 `json:"asleep,omitempty"` // no rule matches Path
-		// Files has what the call would have written. A node of an earlier release leaves it out.
+		// Files has what the call would have written.
 		Files []funcapi.PreviewFile `json:"files,omitempty"`
 	}
 )

@@ -20,15 +20,14 @@ type (
 	// Status is the response to "status". If no leader responds, Leader is empty, and the metrics
 	// of the cluster are zero.
 	Status struct {
-		// Healthy says that there are no Problems. A node of release 0.2.0 reports neither.
+		// Healthy says that there are no Problems.
 		Healthy  bool          `json:"healthy"`
 		Problems List[Problem] `json:"problems"` // worst first
-		// Attention is all that needs a person: the Problems, and then the warnings. It is nil only
-		// from a node of release 0.5.0 or earlier.
+		// Attention is all that needs a person: the Problems, and then the warnings.
 		Attention List[Problem] `json:"attention,omitzero"`
 		// Remarks are about the hardware, and do not keep a cluster from being healthy.
 		Remarks List[Problem] `json:"remarks"`
-		// Protection is nil without a leader, when it is unknown, and from older nodes.
+		// Protection is nil without a leader, and when it is unknown.
 		Protection *Protection `json:"protection,omitempty"`
 		// Nodes is like the response to "node.list", but Left covers only the first few thousand
 		// stripes.
@@ -71,9 +70,9 @@ type (
 		RSS        uint64       `json:"rss"`      // bytes
 		CPUIdle    float64      `json:"cpu_idle"` // idle fraction of the machine's CPUs, 0 to 1
 		Goroutines int          `json:"goroutines"`
-		// History is nil without a leader, or if that runs release 0.2.0.
+		// History is nil without a leader.
 		History *HistoryState `json:"history,omitempty"`
-		// Space and Format are nil without a leader, or if that runs a release without format 5.
+		// Space and Format are nil without a leader.
 		Space  *Space  `json:"space,omitempty"`
 		Format *Format `json:"format,omitempty"`
 		// Offsite is nil in the same cases.
@@ -145,7 +144,7 @@ type (
 		// Strays has the first files that were probably meant for it, and have not woken it.
 		Strays     []Stray `json:"strays,omitempty"`
 		MoreStrays bool    `json:"more_strays,omitempty"`
-		// Attention has the function's entries of Status.Attention. A leader of release 0.9.0 omits it.
+		// Attention has the function's entries of Status.Attention.
 		Attention []Problem `json:"attention,omitempty"`
 		// Problems are those for which it has said that it needs a person, oldest first.
 		Problems []funcapi.Problem `json:"problems,omitempty"`
@@ -285,8 +284,7 @@ const (
 type (
 	// TokenRequest asks "token.new" for a token that is valid for Expires, or "token.revoke" to
 	// revoke one. "token.terms" makes a token with Terms, which never expires if it is reusable and
-	// Expires is 0. It is a call of its own because "token.new" of 0.3.0 would ignore them.
-	// For the same reason, "token.folder" makes one whose Terms have a folder.
+	// Expires is 0. "token.folder" makes one whose Terms have a folder.
 	TokenRequest struct {
 		ID      string        `json:"id,omitempty"`
 		Expires time.Duration `json:"expires,omitempty"`
@@ -387,7 +385,7 @@ type WaitRequest struct {
 	Trigger string        `json:"trigger,omitempty"` // empty for all
 	Timeout time.Duration `json:"timeout_ns"`
 	// File limits the wait to saved scripts, and to the arrival of the file at this path, or of those
-	// below it. It then waits for no call. A leader of release 0.9.0 waits for all of them.
+	// below it. It then waits for no call.
 	File RawPath `json:"file,omitempty"`
 }
 

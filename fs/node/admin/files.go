@@ -10,20 +10,15 @@ import (
 	"github.com/wakefs/wakefs/fs/funcapi/wait"
 )
 
-// The calls about what has become of files. A leader of release 0.8.0 has none of them, and fails
-// with KindUnsupported.
+// The calls about what has become of files.
 const (
 	ListFiles         Stream[FilesRequest, FilesReport]        = "trigger.files"
 	ShowFolder        Method[FolderRequest, FolderOutcomes]    = "trigger.folder"
 	ListAside         Method[FolderRequest, List[AsideFolder]] = "trigger.aside"
 	RunMissing        Stream[RunRequest, RunReport]            = "trigger.run-missing"
 	DismissRejections Method[FunctionRequest, None]            = "trigger.dismiss"
-)
-
-// A leader of release 0.9.0 lacks these too.
-const (
-	RunByState  Stream[StateRunRequest, RunReport] = "trigger.run-by-state"
-	DismissFile Method[DismissRequest, Outcome]    = "trigger.dismiss-file"
+	RunByState        Stream[StateRunRequest, RunReport]       = "trigger.run-by-state"
+	DismissFile       Method[DismissRequest, Outcome]          = "trigger.dismiss-file"
 )
 
 // StateRunRequest is the request of "trigger.run-by-state". Of the RunRequest, only Trigger, Over,
@@ -152,11 +147,10 @@ type (
 		// Reader selects only the files that this user may find and read.
 		Reader *fs.Cred `json:"reader,omitempty"`
 		// Related adds the outcomes of durable watches. It also makes each of Names stand for the file
-		// that was last sent to its path, and for the unit of which it is a part. A leader of release
-		// 0.9.0 knows only the mates in the same folder.
+		// that was last sent to its path, and for the unit of which it is a part.
 		Related bool `json:"related,omitempty"`
 
-		// These are for a request without Names. A leader of release 0.9.0 ignores them.
+		// These are for a request without Names.
 
 		Deep  bool   `json:"deep,omitempty"`  // include the subfolders
 		Step  int    `json:"step,omitempty"`  // look at no more entries than this; 0 for all

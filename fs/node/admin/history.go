@@ -4,7 +4,7 @@ import "time"
 
 // The states of history.
 const (
-	HistoryNotStarted = "not-started" // no snapshots are possible, and earlier releases can serve
+	HistoryNotStarted = "not-started" // no snapshots are possible
 	HistoryOff        = "off"         // named snapshots only
 	HistoryOn         = "on"
 	HistoryPaused     = "paused" // like off, until the disks have space again

@@ -31,19 +31,14 @@ func (l List[T]) MarshalJSON() ([]byte, error) {
 // MarshalJSON implements json.Marshaler.
 func (s Status) MarshalJSON() ([]byte, error) {
 	type old Status
-	healthy := &s.Healthy
-	if !s.Healthy && len(s.Problems) == 0 {
-		healthy = nil // an older node has not said
-	}
 	return json.Marshal(struct {
-		Healthy *bool `json:"healthy,omitempty"`
 		old
 		Uptime   float64 `json:"uptime_seconds"`
 		Used     uint64  `json:"used_bytes"`
 		Capacity uint64  `json:"capacity_bytes"`
 		Free     uint64  `json:"free_bytes"`
 		RSS      uint64  `json:"rss_bytes"`
-	}{healthy, old(s), s.Uptime.Seconds(), s.Used, s.Capacity, s.Free, s.RSS})
+	}{old(s), s.Uptime.Seconds(), s.Used, s.Capacity, s.Free, s.RSS})
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -134,7 +129,7 @@ type Invocation struct {
 	// Open says that the event waits until its file is no longer open for writing.
 	Open bool `json:"open_for_writing,omitempty"`
 	// Reason says why the event is not running, as in: it waits for "/in/a.dbf" to arrive. It may
-	// have control characters. A leader of release 0.6.0 sends none.
+	// have control characters.
 	Reason string `json:"reason,omitempty"`
 	// Wait is Reason as a value; see Why.
 	Wait wait.Wait `json:"wait,omitzero"`

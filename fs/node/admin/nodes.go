@@ -90,8 +90,7 @@ type (
 	}
 )
 
-// EarlierRelease stands for the release of a node that is too old to report it, if its status does
-// not tell it either.
+// EarlierRelease stands for the release of a node of 0.9.0 or earlier, which is refused.
 const EarlierRelease = "earlier"
 
 // Releases returns the releases that some nodes are known to run, sorted.

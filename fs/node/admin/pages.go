@@ -3,7 +3,7 @@ package admin
 import "maps"
 
 // A response has only as much of a list as fits into it. These functions ask for the rest. call
-// makes one request; a node of release 0.7.0 answers each with the start of the list.
+// makes one request.
 
 // ReadDeadLetters returns the oldest dead letters of a function, or of all if name is empty, and
 // whether there are more than limit.
@@ -12,7 +12,7 @@ func ReadDeadLetters(name string, limit int, call func(FunctionRequest) (List[In
 	q := FunctionRequest{Trigger: name}
 	for len(list) <= limit {
 		page, err := call(q)
-		if err != nil || len(page) == 0 || page[0].ID <= q.After {
+		if err != nil || len(page) == 0 {
 			return list, false, err
 		}
 		list = append(list, page...)

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"encoding/json"
 	"os/exec"
 	"strings"
 	"testing"
@@ -16,12 +15,5 @@ func TestCommandLine(t *testing.T) {
 	}
 	if got := CommandLine("node", "remove", "0c4a11d2", "--lost"); got != "wakefs node remove 0c4a11d2 --lost" {
 		t.Errorf("plain arguments are quoted: %s", got)
-	}
-}
-
-// TestOlderStatusClaimsNoHealth prints the status of a node that does not check its health.
-func TestOlderStatusClaimsNoHealth(t *testing.T) {
-	if b, err := json.Marshal(Status{Leader: "meta"}); err != nil || strings.Contains(string(b), `"healthy"`) {
-		t.Errorf("%s, %v", b, err)
 	}
 }

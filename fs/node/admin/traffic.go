@@ -3,7 +3,7 @@ package admin
 import "time"
 
 // Traffic counts the successful requests for shards on one node's disks. The response to "traffic"
-// has one by node ID, which is nil if the node does not respond or runs an earlier release.
+// has one by node ID, which is nil if the node does not respond.
 type Traffic struct {
 	Since  time.Time `json:"since"` // when the counting began
 	Reads  Transfers `json:"reads"`

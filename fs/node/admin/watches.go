@@ -4,7 +4,7 @@ import (
 	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
-// The calls about the holder and the dead letters of a durable watch. Release 0.8.0 has none.
+// The calls about the holder and the dead letters of a durable watch.
 const (
 	HoldWatch        Method[funcapi.WatchHoldRequest, HoldAnswer]             = "watch.hold"
 	ReleaseWatch     Method[funcapi.WatchReleaseRequest, funcapi.WatchHolder] = "watch.release"

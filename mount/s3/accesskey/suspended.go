@@ -7,9 +7,8 @@ import (
 	"strings"
 )
 
-// A node of release 0.5.0 would ignore Key.Suspended, and drop it when it changes any key. So a
-// suspended key is stored under an ID that no client can guess: its own, this mark, and a random
-// text. No valid ID has a space.
+// Since release 0.6.0, a suspended key is stored under an ID that no client can guess: its own,
+// this mark, and a random text. No valid ID has a space.
 const suspendedMark = " suspended "
 
 // MarshalJSON returns the stored form of the keys.

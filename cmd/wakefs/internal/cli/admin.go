@@ -111,13 +111,20 @@ func stream[Q, A any](ctx context.Context, method admin.Stream[Q, A], request Q,
 	return explainUnavailable(method.Each(ctx, node, request, each))
 }
 
+// isUnavailable reports whether a node does not respond, and may yet. A refusal of its release
+// explains itself, and waiting does not help.
+func isUnavailable(err error) bool {
+	_, isRefused := errors.AsType[*wire.ReleaseError](err)
+	return fs.KindOf(err) == fs.KindUnavailable && !isRefused
+}
+
 // explainUnavailable distinguishes a socket without a listener from a node that runs but cannot
 // serve the request.
 func explainUnavailable(err error) error {
 	if through != nil {
 		return through.explain(err)
 	}
-	if fs.KindOf(err) != fs.KindUnavailable {
+	if !isUnavailable(err) {
 		return err
 	}
 	if c, dialled := net.Dial("unix", admin.Socket(dataDir)); dialled == nil {

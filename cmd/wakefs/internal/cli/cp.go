@@ -123,7 +123,7 @@ func (c *copyJob) run(ctx context.Context, cfg node.AttachConfig, sources []stri
 		c.modes = append(c.modes, c.modeOf(s, dst, len(sources) == 1))
 	}
 	a, err := node.Attach(ctx, cfg, slog.New(slog.NewTextHandler(c.errs, &slog.HandlerOptions{Level: slog.LevelWarn})))
-	if fs.KindOf(err) == fs.KindUnavailable {
+	if isUnavailable(err) {
 		return &exitError{exitNoNode, fmt.Errorf("no node responds at %s: %w", cfg.Addr, err)}
 	}
 	if err != nil {

@@ -22,7 +22,7 @@ type forgetCommand struct {
 func newForget(asJSON *bool) *cobra.Command {
 	f := forgetCommand{asJSON: asJSON}
 	cmd := &cobra.Command{
-		Use: "remove PATH", Aliases: []string{"forget"},
+		Use:   "remove PATH",
 		Short: "Remove a file, or those below a folder, from all snapshots and the trash",
 		Long: `Remove from all snapshots, including named ones, and from the trash every file that has or had PATH,
 or a path below it. This cannot be undone, so it asks first on a terminal. The present files are not
@@ -105,7 +105,7 @@ func (f *forgetCommand) confirm(cmd *cobra.Command, q admin.ForgetRequest) error
 		return nil
 	}
 	what := "the files"
-	// A leader of an earlier release cannot count them. It reports any other error in the real run.
+	// The real run reports any error.
 	if r, err := call(cmd.Context(), admin.PreviewForget, q); err == nil {
 		what = plural(r.Files, "file", "files")
 	}

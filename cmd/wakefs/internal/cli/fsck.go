@@ -86,7 +86,7 @@ func printCheck(out io.Writer, r *admin.CheckReport) {
 		fmt.Fprintf(out, "the metadata is the same on %d nodes\n", len(m.Equal))
 	}
 	for _, name := range m.Unchecked {
-		fmt.Fprintf(out, "the metadata on %s was not checked: the node is unreachable, lagging, or runs an older release\n",
+		fmt.Fprintf(out, "the metadata on %s was not checked: the node is unreachable or lagging\n",
 			readable(name))
 	}
 	for _, p := range r.Problems {

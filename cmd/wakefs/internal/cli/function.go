@@ -23,9 +23,8 @@ import (
 
 func newTrigger() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "function",
-		Aliases: []string{"trigger"},
-		Short:   "Write, inspect and control functions (also: trigger)",
+		Use:   "function",
+		Short: "Write, inspect and control functions (also: trigger)",
 		Long: `Write, inspect and control functions. To deploy one, save its script as triggers/NAME.go in the
 mounted file system: it is live when it is saved.`,
 	}
@@ -35,8 +34,8 @@ mounted file system: it is live when it is saved.`,
 	addCommands(cmd, "Inspect", newTriggerList(), newTriggerShow(), newTriggerLogs(), newFunctionFiles(), newTriggerWhy(),
 		newTriggerWait())
 	addCommands(cmd, "Control", newTriggerRun(),
-		newTriggerSwitch("disable", "pause", "Stop running a function; its events stay queued", true),
-		newTriggerSwitch("enable", "resume", "Let a disabled function run again", false),
+		newTriggerSwitch("disable", "Stop running a function; its events stay queued", true),
+		newTriggerSwitch("enable", "Let a disabled function run again", false),
 		newTriggerRemove())
 	addCommands(cmd, "Versions", newTriggerHistory(), newTriggerDiff(), newTriggerRollback(), newTriggerUndo())
 	addCommands(cmd, "Events and dead letters", newTriggerWaiting(), newTriggerDead(), newTriggerRetry(),
@@ -471,9 +470,9 @@ func reportRollback(cmd *cobra.Command, name, version string) {
 	}
 }
 
-func newTriggerSwitch(use, alias, what string, disabled bool) *cobra.Command {
+func newTriggerSwitch(use, what string, disabled bool) *cobra.Command {
 	return &cobra.Command{
-		Use: use + " NAME", Aliases: []string{alias}, Short: what, Args: args(cobra.ExactArgs(1)),
+		Use: use + " NAME", Short: what, Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			_, err := call(cmd.Context(), admin.SetFunction, admin.FunctionRequest{Trigger: a[0], Drop: disabled})
 			if err == nil && !disabled {
@@ -486,7 +485,7 @@ func newTriggerSwitch(use, alias, what string, disabled bool) *cobra.Command {
 
 func newTriggerRemove() *cobra.Command {
 	return &cobra.Command{
-		Use: "remove NAME", Aliases: []string{"rm"},
+		Use:   "remove NAME",
 		Short: "Remove a function: its script, its versions, its waiting events",
 		Args:  args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {

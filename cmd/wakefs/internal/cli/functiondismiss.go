@@ -32,7 +32,7 @@ until the function is deployed again.`,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if len(a) == 1 {
 				_, err := call(cmd.Context(), admin.DismissRejections, admin.FunctionRequest{Trigger: a[0]})
-				return explainNoRecords(err)
+				return err
 			}
 
 			var failures []error
@@ -51,7 +51,7 @@ func dismissFile(ctx context.Context, out io.Writer, function, file string) erro
 	}
 	was, err := call(ctx, admin.DismissFile, admin.DismissRequest{Trigger: function, Path: []byte(at.path)})
 	if err != nil {
-		return explainNoRecords(err)
+		return err
 	}
 
 	name := readable(was.ExactPath())

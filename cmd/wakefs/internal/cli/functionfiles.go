@@ -98,16 +98,7 @@ func listFiles(ctx context.Context, out io.Writer, q admin.FilesRequest, p fileP
 	if err == nil && !last.Done {
 		err = errors.New("the node stopped in the middle of the list; try again")
 	}
-	return last, explainNoRecords(err)
-}
-
-// explainNoRecords replaces the error of a node that does not know a call about outcomes.
-func explainNoRecords(err error) error {
-	if fs.KindOf(err) != fs.KindUnsupported {
-		return err
-	}
-	return errors.New("this node or the leader runs an earlier release, which does not record what becomes of files; " +
-		"upgrade all nodes")
+	return last, err
 }
 
 func needingPerson(r *admin.FilesReport) (n uint64) {

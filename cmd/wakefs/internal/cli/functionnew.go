@@ -28,9 +28,8 @@ func newTriggerNew() *cobra.Command {
 	var around wrap.Options
 	forCommand := commandFlags(&around)
 	cmd := &cobra.Command{
-		Use:     "new NAME [--like STARTER] [--compiled] [-- COMMAND...]",
-		Aliases: []string{"add"},
-		Short:   "Create a starter script, or the function around a command",
+		Use:   "new NAME [--like STARTER] [--compiled] [-- COMMAND...]",
+		Short: "Create a starter script, or the function around a command",
 		Long: `Create a starter script and its test in this directory: NAME.go and NAME_test.go.
 No node is needed, and nothing is deployed. --like begins with a sample, or with one of these:
 

@@ -25,16 +25,10 @@ func runByState(cmd *cobra.Command, run admin.RunRequest, states []string, versi
 		return usagef("--version: give at least 4 characters of one from `%s`", commandLine("function", "history", q.Trigger))
 	}
 
-	var last admin.RunReport
 	out := cmd.OutOrStdout()
-	// Release 0.9.0 has this call.
-	if slices.Equal(q.States, []fs.FileState{fs.FileMissing}) && version == "" {
-		last, err = runOver(cmd.Context(), out, admin.RunMissing, run, &run, asJSON)
-	} else {
-		last, err = runOver(cmd.Context(), out, admin.RunByState, q, &run, asJSON)
-	}
+	last, err := runOver(cmd.Context(), out, admin.RunByState, q, &run, asJSON)
 	if err != nil {
-		return explainNoRecords(err)
+		return err
 	}
 
 	warnOfScripts(cmd, q.Trigger)

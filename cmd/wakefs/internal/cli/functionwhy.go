@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -120,12 +119,11 @@ func inquire(ctx context.Context, file string) (_ *inquiry, err error) {
 
 	q := admin.FolderRequest{Folder: []byte(path.Dir(file)), Names: [][]byte{[]byte(path.Base(file))}, Related: true}
 	found, err := call(ctx, admin.ShowFolder, q)
-	if err != nil && fs.KindOf(err) != fs.KindUnsupported { // a leader of release 0.8.0
+	if err != nil {
 		return nil, err
 	}
 
-	// A node of release 0.9.0 may add the outcome of a head to the file's own.
-	for _, o := range slices.Backward(found.Files) {
+	for _, o := range found.Files {
 		i.records[o.Function] = o
 		if strings.HasPrefix(o.Function, watchPrefix) && !slices.ContainsFunc(i.functions, isNamed(o.Function)) {
 			i.functions = append(i.functions, admin.Function{Name: o.Function})
@@ -155,30 +153,12 @@ func (i *inquiry) explain(ctx context.Context) error {
 		}
 
 		trace, err := call(ctx, admin.TraceFile, admin.TraceRequest{Trigger: f.Name, Path: []byte(i.path)})
-		if fs.KindOf(err) == fs.KindUnsupported {
-			trace, err = i.searchLog(ctx, f.Name)
-		}
 		if err != nil && fs.KindOf(err) != fs.KindNotFound { // the function has just been removed
 			return err
 		}
 		i.traces[f.Name] = trace
 	}
 	return nil
-}
-
-// searchLog makes a trace from the log of a leader of release 0.7.0.
-func (i *inquiry) searchLog(ctx context.Context, name string) (t admin.Trace, err error) {
-	q := admin.LogsRequest{Trigger: name, Grep: "^" + regexp.QuoteMeta(i.path) + "$"}
-	err = stream(ctx, admin.ReadLogs, q, func(e admin.Entry) error {
-		if at := slices.Index(e.Paths, i.path); at >= 0 {
-			e.Path, e.Invocation = i.path, e.Batch[at]
-		}
-		if e.Path == i.path { // other entries only mention the path in their output
-			t.Last = &e.Entry
-		}
-		return nil
-	})
-	return t, err
 }
 
 // outcomes returns the outcome for each function that has a rule for the file, or waits for it.
@@ -371,8 +351,6 @@ func waitingOutcome(f *admin.Function, inv *admin.Invocation) outcome {
 		if inv.Attempt > 0 {
 			out.Reason += "\nIt has failed, and is to be tried again: " + inv.Error
 		}
-	case inv.Error != "": // for a leader of release 0.6.0
-		out.Reason += fmt.Sprintf(", to be tried again: %s", inv.Error)
 	}
 	return out
 }

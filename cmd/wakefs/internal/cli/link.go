@@ -85,11 +85,10 @@ func linkExpiry(l admin.UploadLink) string { return l.Expires.Local().Format("20
 
 func newLinkRemove() *cobra.Command {
 	return &cobra.Command{
-		Use:     "remove ID|URL",
-		Aliases: []string{"rm"},
-		Short:   "Revoke an upload link",
-		Long:    "Revoke an upload link on all nodes. Uploads that are under way fail, and the files that it has brought stay.",
-		Args:    args(cobra.ExactArgs(1)),
+		Use:   "remove ID|URL",
+		Short: "Revoke an upload link",
+		Long:  "Revoke an upload link on all nodes. Uploads that are under way fail, and the files that it has brought stay.",
+		Args:  args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			l, err := call(cmd.Context(), admin.RemoveLink, admin.LinkRequest{ID: admin.LinkIDIn(a[0])})
 			if err != nil {

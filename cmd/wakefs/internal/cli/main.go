@@ -98,7 +98,6 @@ func exitCodeOf(ctx context.Context, args []string) int {
 
 // execute runs a command line.
 func execute(ctx context.Context, root *cobra.Command, args []string) error {
-	preferQuotaFolder(root, args)
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil && cmd.Flags().Changed("help") { // cobra has not looked at the arguments

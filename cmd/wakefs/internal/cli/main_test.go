@@ -13,9 +13,9 @@ import (
 // TestUsage checks that a mistyped command line is a usage error with a suggestion.
 func TestUsage(t *testing.T) {
 	for line, want := range map[string]string{
-		"tigger":                        `unknown command "tigger" (did you mean function?); see` + " `wakefs --help`",
-		"trigger lst":                   `unknown command "lst" (did you mean list?); see` + " `wakefs function --help`",
-		"function puase x":              "did you mean disable?",
+		"fuction":                       `unknown command "fuction" (did you mean function?); see` + " `wakefs --help`",
+		"function lst":                  `unknown command "lst" (did you mean list?); see` + " `wakefs function --help`",
+		"function disbale x":            "did you mean disable?",
 		"node drian box2 --undo":        "did you mean drain?",
 		"quota remvoe /home":            "did you mean remove?",
 		"quota add /home":               "the limit is missing",
@@ -32,6 +32,18 @@ func TestUsage(t *testing.T) {
 	}
 	if out, err := output(t, "--version"); err != nil || out != versionText()+"\n" {
 		t.Errorf("--version: %q, %v", out, err)
+	}
+}
+
+func TestEarlierSpellingsAreUnknown(t *testing.T) {
+	for _, line := range []string{
+		"trigger list", "function add f", "function pause f", "function resume f", "function rm f", "history forget /f",
+		"link rm l", "s3 key rm k", "secret rm s", "snapshot create s", "snapshot delete s", "token revoke t", "user rm u",
+	} {
+		_, err := output(t, line)
+		if !isUsage(err) || !strings.Contains(err.Error(), "unknown command") || !strings.Contains(err.Error(), "--help`") {
+			t.Errorf("wakefs %s: %v", line, err)
+		}
 	}
 }
 

@@ -136,7 +136,7 @@ func attach(ctx context.Context, cfg node.AttachConfig, wait time.Duration, out 
 	paused := cfg.Keeper != "" && !isUnmounted(cfg.Dir)
 	a, err := node.Attach(ctx, cfg, log)
 	deadline := time.Now().Add(wait)
-	for fs.KindOf(err) == fs.KindUnavailable && time.Now().Before(deadline) {
+	for isUnavailable(err) && time.Now().Before(deadline) {
 		if fs.Sleep(ctx, attachRetry) != nil {
 			break
 		}
@@ -148,7 +148,7 @@ func attach(ctx context.Context, cfg node.AttachConfig, wait time.Duration, out 
 	if err != nil {
 		undo()
 	}
-	if fs.KindOf(err) == fs.KindUnavailable {
+	if isUnavailable(err) {
 		return &exitError{
 			exitNoNode, fmt.Errorf("no node responds at %s: is it running there, with --listen? (%w)", cfg.Addr, err),
 		}

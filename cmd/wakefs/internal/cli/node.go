@@ -27,17 +27,9 @@ here, and "wakefs up --join HOST:PORT --token TOKEN" on the new machine.
 
 In the list, METADATA is "copy" for a node that has the metadata but does not vote.`,
 	}
-	cmd.AddCommand(newList(admin.ListNodes, "List the nodes, with their space and state", printNodeList), newNodeDrain(),
+	cmd.AddCommand(newList(admin.ListNodes, "List the nodes, with their space and state", printNodes), newNodeDrain(),
 		newNodeFar(), newNodeRemove())
 	return cmd
-}
-
-func printNodeList(out io.Writer, list []admin.Node) error {
-	err := printNodes(out, list)
-	if len(admin.Releases(list)) == 0 {
-		fmt.Fprintf(out, "\nThe releases are unknown: %v.\n", ownNodeIsEarlier)
-	}
-	return err
 }
 
 func printNodes(out io.Writer, list []admin.Node) error { return printNodeTable(out, list, true) }
@@ -102,9 +94,8 @@ func nodeState(n *admin.Node) string {
 	if n.Unresponsive && n.State != admin.NodeAway {
 		parts = append(parts, "does not respond")
 	}
-	// An older node does not say whether it responds.
-	responds := !n.Unresponsive && (n.State != admin.NodeAway || n.Replica != "")
-	if n.Failed > 0 && responds {
+	isStarting := n.State == admin.NodeAway && n.Replica == ""
+	if n.Failed > 0 && !n.Unresponsive && !isStarting {
 		parts = append(parts, fmt.Sprintf("%d of %d disks cannot be used", n.Failed, n.Disks))
 	}
 	if n.Full > 0 {

@@ -39,9 +39,6 @@ more space than df has promised.`,
 			}
 			response, err := call(cmd.Context(), admin.Protect, q)
 			switch {
-			case fs.KindOf(err) == fs.KindUnsupported:
-				return fmt.Errorf("this node or the leader runs an older release, which has no such setting: "+
-					"upgrade all nodes, and run `%s`", commandLine("upgrade"))
 			case err != nil:
 				return err
 			case asJSON:

@@ -11,7 +11,6 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
@@ -81,21 +80,6 @@ func quotaArgs(cmd *cobra.Command, a []string) error {
 		}
 	}
 	return args(cobra.MaximumNArgs(2))(cmd, a)
-}
-
-// preferQuotaFolder lets `wakefs quota list 10GiB` mean the folder list, as it did before there
-// were subcommands, if the working directory is in a mount and has a folder of that name.
-func preferQuotaFolder(root *cobra.Command, args []string) {
-	cmd, _, err := root.Find(args)
-	if err != nil || !cmd.HasParent() || cmd.Parent().Name() != "quota" {
-		return
-	}
-	if st, err := os.Stat(cmd.Name()); err != nil || !st.IsDir() {
-		return
-	}
-	if point, _, _ := mountpoint.Split(cmd.Name()); point != "" {
-		cmd.Parent().RemoveCommand(cmd)
-	}
 }
 
 func (c *quotaCommand) run(cmd *cobra.Command, a []string) error {

@@ -71,7 +71,7 @@ func adviceForMounts(dirs []string) string {
 	case origin.Data != "":
 		return fmt.Sprintf("for the file system at %s, add --data %s", dirs[0], origin.Data)
 	}
-	return fmt.Sprintf("the mount at %s is another user's, paused, or of an earlier release: run this command on a node. "+
+	return fmt.Sprintf("the mount at %s is another user's, or paused: run this command on a node. "+
 		"Only undo, log, watch and cp also work here, for root or the mount's user", dirs[0])
 }
 
@@ -110,10 +110,10 @@ func (m *remoteMount) dial(ctx context.Context, name string) (*wire.Admin, error
 
 // explain adds to the error of a call what to do about it.
 func (m *remoteMount) explain(err error) error {
-	switch fs.KindOf(err) {
-	case fs.KindUnavailable:
+	switch {
+	case isUnavailable(err):
 		return &exitError{exitNoNode, fmt.Errorf("the nodes of the mount at %s are unavailable: %w", m.dir, err)}
-	case fs.KindPermission: // the token does not allow it, or the node's release does not
+	case fs.KindOf(err) == fs.KindPermission: // the token does not allow it
 		return fmt.Errorf("%w; run this command on a node, such as %s", err, m.Node)
 	}
 	return err

@@ -26,7 +26,7 @@ in / as a bucket: s3://photos/2026/a.jpg is /photos/2026/a.jpg.`,
 	key := &cobra.Command{Use: "key", Short: "List, add and remove access keys"}
 	key.AddCommand(newList(admin.ListS3Keys, "List the access keys, without their secrets", printS3Keys), newS3KeyAdd(),
 		&cobra.Command{
-			Use: "remove NAME", Aliases: []string{"rm"}, Short: "Revoke an access key, and all links that it has signed",
+			Use: "remove NAME", Short: "Revoke an access key, and all links that it has signed",
 			Args: args(cobra.ExactArgs(1)),
 			RunE: func(cmd *cobra.Command, a []string) error {
 				_, err := call(cmd.Context(), admin.RemoveS3Key, admin.S3Key{Name: a[0]})

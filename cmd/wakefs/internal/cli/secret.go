@@ -25,7 +25,7 @@ stored in the node's data directory, readable only by its user, and are redacted
 output and errors of functions.`,
 	}
 	cmd.AddCommand(newList(admin.ListSecrets, "List the names of the secrets", printSecrets), newSecretAdd(), &cobra.Command{
-		Use: "remove NAME", Aliases: []string{"rm"}, Short: "Remove a secret", Args: args(cobra.ExactArgs(1)),
+		Use: "remove NAME", Short: "Remove a secret", Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			_, err := call(cmd.Context(), admin.RemoveSecret, admin.SecretRequest{Name: a[0]})
 			return err

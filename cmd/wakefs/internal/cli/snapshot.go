@@ -41,12 +41,12 @@ these commands. Data that programs have written but not yet closed or synced may
 		}
 	}
 	for _, sub := range []*cobra.Command{{
-		Use: "add NAME", Aliases: []string{"create"},
+		Use:   "add NAME",
 		Short: "Take a snapshot, which stays until it is removed",
 		Args:  args(cobra.ExactArgs(1)), RunE: each(admin.AddSnapshot, "created"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}, {
-		Use: "remove NAME...", Aliases: []string{"delete"},
+		Use:   "remove NAME...",
 		Short: "Remove snapshots; their space is freed in the background",
 		Args:  args(cobra.MinimumNArgs(1)), RunE: each(admin.RemoveSnapshot, "deleted"),
 		ValidArgsFunction: completeSnapshots,

@@ -45,9 +45,7 @@ problems. With --check, only problems and warnings are printed, and the exit cod
 				return checkReady(cmd.Context(), cmd.OutOrStdout(), asJSON)
 			}
 			for {
-				cancel := explainWait(cmd.Context(), cmd.ErrOrStderr())
 				st, err := call(cmd.Context(), admin.GetStatus, admin.None{})
-				cancel()
 				if every > 0 && cmd.Context().Err() != nil {
 					return nil // ^C is the normal way to stop
 				}
@@ -57,7 +55,6 @@ problems. With --check, only problems and warnings are printed, and the exit cod
 				if check {
 					return checkAttention(cmd.OutOrStdout(), &st, asJSON)
 				}
-				remarkOnOwnNode(&st)
 				if err := showStatus(cmd.OutOrStdout(), &st, asJSON, every > 0); err != nil {
 					return err
 				}
@@ -85,10 +82,6 @@ var errNoLeader = &exitError{exitNoNode, errors.New("not ready: no leader respon
 
 // checkAttention prints what needs a person, and fails if anything does.
 func checkAttention(out io.Writer, st *admin.Status, asJSON bool) error {
-	if st.Attention == nil {
-		return errors.New("the node runs an earlier release, which has no warnings; upgrade it, or leave out --check")
-	}
-
 	if asJSON {
 		if err := printJSON(out, st.Attention); err != nil {
 			return err
@@ -126,7 +119,7 @@ func notReady(h *admin.Health) error {
 // explainNoStatus prints the first line for a node that runs but has no status, because it is
 // starting. It returns err.
 func explainNoStatus(ctx context.Context, out io.Writer, err error, asJSON bool) error {
-	if asJSON || fs.KindOf(err) != fs.KindUnavailable {
+	if asJSON || !isUnavailable(err) {
 		return err
 	}
 	if h, failed := health(ctx); failed == nil && !h.Ready {
@@ -134,21 +127,6 @@ func explainNoStatus(ctx context.Context, out io.Writer, err error, asJSON bool)
 			notHealthy, h.Checks[len(h.Checks)-1].Reason)
 	}
 	return err
-}
-
-// olderNodeWait is longer than a current node waits for a leader before it returns a status.
-const olderNodeWait = 5 * time.Second
-
-// explainWait prints why the node is not ready if a request takes long, as it does on a node of
-// release 0.2.0 without a leader. The returned function cancels that.
-func explainWait(ctx context.Context, out io.Writer) func() {
-	ctx, cancel := context.WithCancel(ctx)
-	t := time.AfterFunc(olderNodeWait, func() {
-		if h, err := health(ctx); err == nil && !h.Ready {
-			fmt.Fprintf(out, "waiting because the node is %v\n", notReady(&h))
-		}
-	})
-	return func() { t.Stop(); cancel() }
 }
 
 // checkReady fails unless the node is ready to serve.
@@ -195,13 +173,9 @@ const maxWarnings = 10
 
 // printVerdict prints "healthy" or the problems, and then the warnings, one on each line.
 func printVerdict(out io.Writer, st *admin.Status) {
-	switch {
-	case st.Healthy:
+	if len(st.Problems) == 0 {
 		fmt.Fprintln(out, "healthy")
-	case len(st.Problems) == 0:
-		fmt.Fprintf(out, "health unknown: the node runs an older release; upgrade it, or see `%s`\n",
-			commandLine("node", "list"))
-	default:
+	} else {
 		fmt.Fprintf(out, "%s%v\n", notHealthy, st.Problems[0])
 		for _, p := range st.Problems[1:] {
 			fmt.Fprintf(out, "also: %v\n", p)
@@ -260,7 +234,7 @@ func printStatus(out io.Writer, st *admin.Status) error {
 	if st.History != nil {
 		fmt.Fprintf(w, "history\t%s\n", historyLine(st.History))
 	}
-	if st.Data.Path != "" { // older nodes do not report it
+	if st.Data.Path != "" {
 		full := ""
 		if st.Data.Low && len(st.Nodes) > 1 {
 			full = ": FULL or nearly so; free some space there"

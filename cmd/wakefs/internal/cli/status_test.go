@@ -25,11 +25,6 @@ func TestStatusBeginsWithVerdict(t *testing.T) {
 	}{
 		{admin.Status{Healthy: true, Leader: "meta", Nodes: nodes[:1]}, "healthy", nil, []string{"NODE"}},
 		{
-			admin.Status{Leader: "meta"},
-			"health unknown: the node runs an older release; upgrade it, or see `wakefs node list`",
-			[]string{"leader meta", "stripes"}, nil,
-		},
-		{
 			admin.Status{Leader: "meta", Nodes: nodes, Problems: problems(admin.ProblemUnreachable)},
 			"NOT HEALTHY: worst; act",
 			[]string{

@@ -104,7 +104,7 @@ The locks of a read-only machine can make writers wait.`,
 
 func newTokenRemove() *cobra.Command {
 	return &cobra.Command{
-		Use: "remove ID...", Aliases: []string{"revoke"},
+		Use:   "remove ID...",
 		Short: "Remove tokens, and revoke the access of the machines that used them",
 		Long: `Remove tokens, and revoke the access of the machines that used them. Give the ID that
 "wakefs token list" shows, or the token itself.`,

@@ -185,9 +185,8 @@ func newUserResume() *cobra.Command {
 
 func newUserRemove() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "remove NAME",
-		Aliases: []string{"rm"},
-		Short:   "Remove a user, with all logins, shared links, access keys and tokens",
+		Use:   "remove NAME",
+		Short: "Remove a user, with all logins, shared links, access keys and tokens",
 		Long: `Remove a user, with all logins and shared links, and all access keys and tokens for one folder
 that act as the user's ID. The user's files stay, and the user's functions go on running.`,
 	}

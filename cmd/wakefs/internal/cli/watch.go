@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -14,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
@@ -142,8 +140,6 @@ func newWatchRemove() *cobra.Command {
 func listWatches(ctx context.Context, out io.Writer, asJSON bool) error {
 	list, err := call(ctx, admin.ListWatches, admin.None{})
 	switch {
-	case unknownCall(err):
-		return errors.New("this node or the leader runs an older release, which cannot list watches; upgrade it")
 	case err != nil:
 		return err
 	case asJSON:
@@ -186,9 +182,6 @@ func noteDeadLetters(out io.Writer, w *admin.Watch) {
 // program has ended.
 func noteWatches(ctx context.Context, out io.Writer) error {
 	list, err := call(ctx, admin.ListWatches, admin.None{})
-	if unknownCall(err) {
-		return nil
-	}
 	for _, w := range list {
 		if w.Waiting > 0 {
 			fmt.Fprintf(out, "\nThe watch %s has %s waiting; see `wakefs watch list`.\n",
@@ -198,6 +191,3 @@ func noteWatches(ctx context.Context, out io.Writer) error {
 	}
 	return err
 }
-
-// unknownCall reports whether err comes from a node of a release that lacks the call.
-func unknownCall(err error) bool { return fs.KindOf(err) == fs.KindUnsupported }

@@ -107,9 +107,6 @@ func (w *watcher) useAttempt(ctx context.Context, e *funcapi.WatchEvent, a *watc
 		return 0, fs.Sleep(ctx, min(time.Second<<min(tried-1, 6), time.Minute))
 	case isCounted:
 		w.say("%s, and kept as a dead letter: `%s` runs it again", skipped, w.commandLine("retry", fmt.Sprint(e.ID)))
-	case w.q.Keep:
-		return 0, fmt.Errorf("%w. The watch has ended, and the event still waits: the node or the leader runs an "+
-			"older release, which cannot keep it as a dead letter; upgrade it", failure)
 	default:
 		w.say("%s", skipped)
 		w.q.Done = append(w.q.Done, e.ID)

@@ -29,7 +29,6 @@ type hold struct {
 	isClaimed bool   // the cluster may name this client as the holder
 	isUnsure  bool   // a claim has had no response, and may yet take effect
 	behind    string // the ID of the holder for which it stands by
-	warned    bool   // of a node without holds
 }
 
 // proofVariable has the directory of the proof, in the environment of a supervisor's child.
@@ -139,30 +138,10 @@ func environWith(set ...string) []string {
 	return append(env, set...)
 }
 
-// lacksHolds reports whether err may come from a node of release 0.8.0, which also refuses a mount
-// every call that it does not know.
-func lacksHolds(err error) bool { return unknownCall(err) || fs.KindOf(err) == fs.KindPermission }
-
 func (w *watcher) sendAsHolder(ctx context.Context, q funcapi.WatchRequest) (watchAnswer, error) {
 	got, err := callFor(ctx, w, admin.HoldWatch,
 		funcapi.WatchHoldRequest{WatchRequest: q, Client: w.hold.client, Failed: w.failed})
-	if !lacksHolds(err) {
-		return watchAnswer{got.WatchHold, w.localMount(string(got.Mount))}, err
-	}
-	if w.hold.behind != "" && unknownCall(err) {
-		return watchAnswer{}, &exitError{exitNoNode, errors.New("no leader can say whether the other watch has ended")}
-	}
-	if w.hold.behind != "" {
-		return watchAnswer{}, err
-	}
-
-	a, err := w.poll(ctx, q)
-	if err == nil && !w.hold.warned {
-		w.hold.warned = true
-		w.say("the node or the leader runs an older release: until it is upgraded, run only one watch named %s",
-			readable(w.q.Name))
-	}
-	return a, err
+	return watchAnswer{got.WatchHold, w.localMount(string(got.Mount))}, err
 }
 
 // standBy takes the hold if it is free or its holder has ended. Otherwise it pauses.
@@ -208,9 +187,6 @@ func (w *watcher) take(ctx context.Context, ended holder.Proof) error {
 	a, err := callFor(ctx, w, admin.HoldWatch, q)
 	if err != nil {
 		w.hold.isUnsure = true
-		if lacksHolds(err) { // the leader has just changed
-			return nil
-		}
 		return err
 	}
 

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -24,11 +23,7 @@ func aboutWatch(cmd *cobra.Command, run func(w *watcher, more []string) error) *
 		w.out = printable(cmd.OutOrStdout())
 		w.errs = cmd.ErrOrStderr()
 
-		err := run(&w, a[1:])
-		if unknownCall(err) {
-			return errors.New("this node or the leader runs an older release, which lacks this command; upgrade it")
-		}
-		return err
+		return run(&w, a[1:])
 	}
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	addFlags(cmd, "On a machine without a node", w.remoteFlags)

@@ -38,7 +38,7 @@ type watcher struct {
 	inOutage bool // it has been reported
 }
 
-// A watchAnswer is the response to either call of a watch. Without holds, Leadership is empty.
+// A watchAnswer is the response to either call of a watch. An ephemeral one has no Leadership.
 type watchAnswer struct {
 	funcapi.WatchHold
 	mount string // local
@@ -56,7 +56,7 @@ func callFor[Q, A any](ctx context.Context, w *watcher, method admin.Method[Q, A
 		w.at.Token = "" // it is spent, or was not needed
 		a, err = method.Call(ctx, there, q)
 	}
-	if fs.KindOf(err) == fs.KindUnavailable {
+	if isUnavailable(err) {
 		err = &exitError{exitNoNode, fmt.Errorf("no node responds at %s: %w", w.at.Addr, err)}
 	}
 	return a, err
@@ -73,7 +73,7 @@ func (w *watcher) localMount(ofNode string) string {
 	return ofNode
 }
 
-// poll is the request of an ephemeral watch, and of any to a node of release 0.8.0.
+// poll is the request of an ephemeral watch.
 func (w *watcher) poll(ctx context.Context, q funcapi.WatchRequest) (a watchAnswer, err error) {
 	got, err := callFor(ctx, w, admin.PollWatch, q)
 	a.Events = got.Events

@@ -33,7 +33,7 @@ type fileMove struct {
 func (d *fileData) addResults(r *request, p string) error {
 	list, err := r.outcomes(path.Dir(p), path.Base(p))
 	if err != nil {
-		return unlessUnsupported(err)
+		return err
 	}
 
 	slices.SortStableFunc(list, compareUrgency)
@@ -185,7 +185,7 @@ func (r *request) findInput(id fs.InvocationID, changes []admin.PathChange) (str
 		}
 		list, err := r.outcomes(path.Dir(c.Path), path.Base(c.Path))
 		if err != nil {
-			return "", unlessUnsupported(err)
+			return "", err
 		}
 		if slices.ContainsFunc(list, func(o fileOutcome) bool { return o.Call == id }) {
 			return c.Path, nil

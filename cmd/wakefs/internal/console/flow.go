@@ -71,7 +71,7 @@ func flow(r *request) (reply, error) {
 	for _, a := range list {
 		if matches(&a, d.Filter) {
 			lanes = append(lanes, lane{
-				Activity: a, Inputs: inputsOf(a.On), Troubled: troubled(&a),
+				Activity: a, Inputs: inputsOf(a.On), Troubled: a.NeedsPerson,
 				Busy: time.Since(a.LastAt) < busyFor || a.Backlog > 0 && a.State == admin.StateLive && a.Unrunnable == "",
 			})
 		}

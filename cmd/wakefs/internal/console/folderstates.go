@@ -72,7 +72,7 @@ func (d *folderData) addStates(r *request, s *folderStates) {
 	}
 	s.aside.update(r, d)
 	d.Attention.Aside = s.aside.folders
-	d.Attention.Err = cmp.Or(unlessUnsupported(s.rows.err), s.aside.err)
+	d.Attention.Err = cmp.Or(s.rows.err, s.aside.err)
 
 	isAllOnPage := !d.Unsorted && len(d.Rows) == d.Sum.Entries()
 	deep := d.Watched || hasStates // the subfolders of any other folder would cost too much
@@ -85,7 +85,7 @@ func (d *folderData) addStates(r *request, s *folderStates) {
 	s.all.countFurther(r, d, deep, news)
 	d.Attention.Counting = !s.all.complete
 	d.Attention.Files = max(d.Attention.Files, s.all.files, s.all.soFar)
-	d.Attention.Err = cmp.Or(d.Attention.Err, unlessUnsupported(s.all.err))
+	d.Attention.Err = cmp.Or(d.Attention.Err, s.all.err)
 }
 
 // A stamp changes when a file's outcome stops being valid, or the right to read it may have.

@@ -38,23 +38,20 @@ func requestTo(t *testing.T, calls map[string]error) *request {
 	return &request{Request: httptest.NewRequest("GET", "/files/in", nil), s: s, user: new(user)}
 }
 
-// A leader of release 0.8.0 lacks the call, which is no fault. Any other error must show.
-func TestLeaderWithoutStates(t *testing.T) {
-	for name, wantsNote := range map[string]bool{"another.call": false, string(admin.ShowFolder): true} {
-		r := requestTo(t, map[string]error{name: fs.KindCorrupt})
-		folder := &folderData{place: place{Path: "/in"}, Watched: true}
-		folder.Rows = rowsOf([]fs.Dirent{{Name: "a"}})
-		folder.addStates(r, new(folderStates))
+func TestErrorAboutStatesShows(t *testing.T) {
+	r := requestTo(t, map[string]error{string(admin.ShowFolder): fs.KindCorrupt})
+	folder := &folderData{place: place{Path: "/in"}, Watched: true}
+	folder.Rows = rowsOf([]fs.Dirent{{Name: "a"}})
+	folder.addStates(r, new(folderStates))
 
-		var line strings.Builder
-		if err := templates().ExecuteTemplate(&line, "attentionLine", folder); err != nil {
-			t.Fatal(err)
-		}
-		if hasNote := strings.TrimSpace(line.String()) != ""; hasNote != wantsNote || folder.Rows[0].Outcome != nil {
-			t.Errorf("with %s, the folder has the line %q and the state %v", name, &line, folder.Rows[0].Outcome)
-		}
-		if err := new(fileData).addResults(r, "/in/a"); (err != nil) != wantsNote {
-			t.Errorf("with %s, a file's page has the error %v", name, err)
-		}
+	var line strings.Builder
+	if err := templates().ExecuteTemplate(&line, "attentionLine", folder); err != nil {
+		t.Fatal(err)
+	}
+	if strings.TrimSpace(line.String()) == "" || folder.Rows[0].Outcome != nil {
+		t.Errorf("the folder has the line %q and the state %v", &line, folder.Rows[0].Outcome)
+	}
+	if new(fileData).addResults(r, "/in/a") == nil {
+		t.Error("a file's page has no error")
 	}
 }

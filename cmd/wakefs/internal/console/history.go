@@ -72,8 +72,7 @@ func (d *historyData) drawTimeLine(newestFirst []admin.Snapshot, now time.Time) 
 func startHistory(r *request) (reply, error) {
 	if !r.confirmed() {
 		return r.ask("Turn history on?", question{
-			Text: []string{"Snapshots, the trash and undo use free space, and give way when it is short.",
-				"Once a file system has had history, release 0.2.0 cannot open it or join it."},
+			Text:    []string{"Snapshots, the trash and undo use free space, and give way when it is short."},
 			Command: "wakefs history on", Button: "Turn on", Back: "/history",
 		}), nil
 	}

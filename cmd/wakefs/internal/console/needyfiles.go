@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
@@ -20,10 +19,6 @@ const (
 	// maxExamined bounds the files of a function whose permissions one page checks.
 	maxExamined = 5000
 )
-
-var errNoStates = refusal{
-	statusOf(fs.KindUnsupported), errors.New("the states of files are known once the leading node has been upgraded"),
-}
 
 type attentionData struct {
 	Folder, Function string // one of them is set
@@ -153,8 +148,5 @@ func (r *request) mayName(part string, o *admin.Outcome, isMissing bool) bool {
 }
 
 func (d *attentionData) page(section string, err error) (reply, error) {
-	if fs.KindOf(err) == fs.KindUnsupported {
-		return nil, errNoStates
-	}
 	return &page{template: "attention", Title: "Files that need attention", Section: section, Data: d}, err
 }

@@ -204,7 +204,7 @@ func (r *request) asideOf(dir string) (list []asideFolder, err error) {
 			list = append(list, asideFolder{p, f.NeedPerson})
 		}
 	}
-	return list, unlessUnsupported(err)
+	return list, err
 }
 
 // outcomes returns what has become of those files of a folder that the user may read, in the order
@@ -245,12 +245,4 @@ func mostUrgent(list []fileOutcome) (kept []fileOutcome) {
 		}
 	}
 	return kept
-}
-
-// unlessUnsupported drops the error of a leader of release 0.8.0.
-func unlessUnsupported(err error) error {
-	if fs.KindOf(err) == fs.KindUnsupported {
-		return nil
-	}
-	return err
 }

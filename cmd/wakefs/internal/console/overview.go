@@ -115,7 +115,7 @@ func (d *overviewData) addFunctions(r *request) error {
 	}
 	d.Functions = len(list)
 	if d.Status == nil {
-		d.Troubled = paginate(r, "page", slices.DeleteFunc(list, func(a admin.Activity) bool { return !troubled(&a) }), 10)
+		d.Troubled = paginate(r, "page", slices.DeleteFunc(list, func(a admin.Activity) bool { return !a.NeedsPerson }), 10)
 	}
 	recent, err := r.recent(admin.RecentRequest{Last: newestEntries})
 	if err == nil {
@@ -123,9 +123,6 @@ func (d *overviewData) addFunctions(r *request) error {
 	}
 	return err
 }
-
-// troubled reports whether a function needs a person. A leader of release 0.9.0 does not say so.
-func troubled(a *admin.Activity) bool { return a.NeedsPerson || a.Dead > 0 || a.Refused || a.Asks }
 
 // recent returns the newest entries of the user's functions that are in the leader's memory.
 func (r *request) recent(q admin.RecentRequest) (admin.Recent, error) {

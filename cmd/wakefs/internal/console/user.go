@@ -210,7 +210,7 @@ func (u *user) reason(r wait.Reason) string {
 		r.Path = ""
 	}
 
-	// An error of the cluster may name nodes. An older leader does not say which waits are such.
+	// An error of the cluster may name nodes.
 	switch {
 	case u.Viewer():
 	case r.Cause.OfCluster() || r.Cause == wait.Image:

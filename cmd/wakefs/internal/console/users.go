@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/account"
 )
@@ -31,9 +30,6 @@ func (r *request) userRows() (rows []userRow, err error) {
 
 func (r *request) quotasByPath() (map[string]*admin.Quota, error) {
 	list, err := call(r, admin.Quotas, admin.QuotaRequest{})
-	if fs.KindOf(err) == fs.KindUnsupported { // a leader of release 0.2.0 has none
-		return nil, nil
-	}
 	quotas := map[string]*admin.Quota{}
 	for i := range list {
 		quotas[list[i].Path] = &list[i]

@@ -17,7 +17,7 @@ type Origin struct {
 const originTimeout = 2 * time.Second
 
 // OriginOf asks the process that serves the mount at dir. The Origin is zero if that is another
-// user's, does not run, or is of a release that cannot say.
+// user's, or does not run.
 func OriginOf(dir string) (origin Origin) {
 	s, err := ServerOf(dir)
 	if err != nil {

@@ -124,8 +124,7 @@ func (s Server) Wait(ctx context.Context) error {
 		return ErrStillMounted
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return fmt.Errorf("it is unmounted, but the process that served it has not exited after %v: see its log. "+
-			"An earlier release waits for the copies of the mount in other mount namespaces; stop it with SIGTERM",
+		return fmt.Errorf("it is unmounted, but the process that served it has not exited after %v: see its log",
 			exitTimeout)
 	}
 	return ctx.Err()

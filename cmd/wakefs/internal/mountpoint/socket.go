@@ -18,7 +18,7 @@ import (
 // The sockets of a mount are named after its device, which all its copies and bind mounts share.
 // The kernel reuses a device's number at once, while the previous mount's process may still be
 // stopping. So each process adds a higher number to the name than any other has, and commands ask
-// the highest. Releases up to 0.8.0 know only the name without a number.
+// the highest. The name without a number is for commands that cannot list the sockets.
 
 // A device is a mounted file system, as the mount table lists it.
 type device struct {

@@ -54,7 +54,7 @@ func TestEndedMountHasNoOrigin(t *testing.T) {
 	}
 }
 
-func TestSocketOfEarlierReleases(t *testing.T) {
+func TestSocketWithoutNumber(t *testing.T) {
 	d := newDevice()
 	earlier, err := net.Listen("unix", d.socket)
 	if err != nil {
@@ -62,11 +62,11 @@ func TestSocketOfEarlierReleases(t *testing.T) {
 	}
 	c := d.dial()
 	if c == nil {
-		t.Fatal("a command does not reach the process of an earlier release")
+		t.Fatal("a command does not reach a process without a numbered socket")
 	}
 	_ = c.Close()
 
-	// The commands of an earlier release reach this process once the other has exited.
+	// That name leads to this process once the other has exited.
 	a := &announcement{origin: Origin{Data: "a"}}
 	d.listen(a.serve)
 	if err := earlier.Close(); err != nil {

@@ -45,6 +45,11 @@ func (n *Node) openIdentity(ctx context.Context) (err error) {
 	if err := errors.Join(guard.CheckGeneration(ctx, n.trust), n.trust.IssueCertificate(n.layout.System)); err != nil {
 		return err
 	}
+	id := n.trust.Identity()
+	options := wire.ClientOptions{Dial: n.dialer(id.Dial), Ping: wire.RemotePing, MaxBackoff: wire.RedialBackoff}
+	if err := peers.CheckReleases(ctx, options, n.layout.Node, n.trust.Nodes()); err != nil {
+		return err
+	}
 	// peers must reach this node
 	if n.cfg.Listen == "" && (n.layout.Joined() || len(n.trust.Nodes()) > 1) {
 		n.cfg.Listen = cmp.Or(n.layout.Listen, net.JoinHostPort("0.0.0.0", defaultPort))
@@ -64,8 +69,7 @@ func (n *Node) openIdentity(ctx context.Context) (err error) {
 		})
 		addr = n.advertised()
 	}
-	id := n.trust.Identity()
-	n.connect(addr, id, wire.ClientOptions{Dial: n.dialer(id.Dial), Ping: wire.RemotePing, MaxBackoff: wire.RedialBackoff})
+	n.connect(addr, id, options)
 	n.group.Go("the check for stale nodes", n.fence.WatchGeneration)
 	if n.listener != nil {
 		n.group.Go("the check for foreign nodes", func(ctx context.Context) { n.peers.LogMistaken(ctx, n.log) })

@@ -130,7 +130,7 @@ func (l *Link) closeStage(ctx context.Context, st *stage, receipt string) ([]fs.
 	return append(st.removal(), note), err
 }
 
-// unstage stays at zero because a node of release 0.7.0 drops Staged when it changes the record.
+// unstage stays at zero because a record that release 0.7.0 last changed has no Staged.
 func (r *record) unstage(st *stage) { r.Staged = max(r.Staged-st.bytes(), 0) }
 
 // Discard deletes the files of a delivery that has not appeared, which then no longer count.

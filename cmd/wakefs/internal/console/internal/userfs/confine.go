@@ -82,12 +82,7 @@ func (o *op) barriersOf(a *fs.Attr, hasChanged bool) ([]acl.Barrier, error) {
 	}
 
 	value, err := o.Files.Meta().GetXattr(o.ctx, a.Ino, acl.BarriersXattr)
-	switch {
-	case fs.KindOf(err) == fs.KindNoAttr && a.Now == 0: // an older leader cannot tell more
-		return []acl.Barrier{then}, nil
-	case fs.KindOf(err) == fs.KindNoAttr:
-		return []acl.Barrier{then, acl.Private(0)}, nil
-	case err != nil:
+	if err != nil {
 		return nil, err
 	}
 	since, err := acl.ParseBarriers(value)

@@ -148,8 +148,8 @@ func explainMove(from, to string, err error) error {
 		return fs.Errorf("move", fs.KindAccess, from,
 			"only files of your own user and groups can be moved into %s; upload a copy instead", fs.ScriptDir)
 	case crosses:
-		return fs.Errorf("move", fs.KindTooBig, from, "at most %d files and folders can move to another quota at once, "+
-			"and none while the leader has release 0.6.0; move parts of it, or use mv on a mount", fs.MaxCarried)
+		return fs.Errorf("move", fs.KindTooBig, from, "at most %d files and folders can move to another quota at once; "+
+			"move parts of it, or use mv on a mount", fs.MaxCarried)
 	case fs.KindOf(err) == fs.KindQuota:
 		return fs.Errorf("move", fs.KindQuota, to, "nothing was moved; make room there, or ask for a larger quota")
 	case fs.KindOf(err) == fs.KindExists:

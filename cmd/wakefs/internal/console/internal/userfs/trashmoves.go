@@ -19,7 +19,7 @@ func (u *FS) movedFolders(ctx context.Context, ino fs.Ino) (moved fs.MovedFolder
 	ctx, cancel := u.WithTimeout(ctx)
 	defer cancel()
 	value, err := u.Files.Meta().GetXattr(ctx, ino, fs.MovedXattr)
-	if fs.KindOf(err) == fs.KindNoAttr || IsMissing(err) { // an older leader, or no trash
+	if fs.KindOf(err) == fs.KindNoAttr || IsMissing(err) { // not a folder of the trash, or no trash
 		return moved, nil
 	}
 	if err != nil {

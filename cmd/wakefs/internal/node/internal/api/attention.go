@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/diagnosis"
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -24,9 +23,6 @@ func (h *statusHandlers) addLists(ctx context.Context, f *diagnosis.Facts) {
 
 	f.Watches, f.FunctionsErr = within(ctx, statusMetricsWait, h.watchLetters)
 	f.Quotas, f.QuotasErr = fetchList[admin.Quota](ctx, h.listQuotas)
-	if fs.KindOf(f.QuotasErr) == fs.KindUnsupported { // the leader's release has no quotas
-		f.QuotasErr = nil
-	}
 }
 
 func fetchList[T any](ctx context.Context, fetch call) (list []T, err error) {

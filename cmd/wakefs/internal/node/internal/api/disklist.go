@@ -63,7 +63,7 @@ func (h *diskHandlers) need(ctx context.Context, q needRequest) (disks.Need, err
 			return disks.Need{}, err
 		}
 	}
-	need.Cost = new(protection.CostWithout(&m, census, q.ID))
+	need.Cost = protection.CostWithout(&m, census, q.ID)
 	need.Total = need.Cost.Kept
 	if !q.Assess {
 		return need, nil
@@ -72,7 +72,7 @@ func (h *diskHandlers) need(ctx context.Context, q needRequest) (disks.Need, err
 		return disks.Need{}, err
 	}
 	report, err := h.meta.Assess(ctx, q.ID)
-	need.Lost, need.Unreadable = report.Needed.Bytes, &report.Unreadable.Bytes
+	need.Lost, need.Unreadable = report.Needed.Bytes, report.Unreadable.Bytes
 	if err != nil || report.NeededOffsite.Bytes == 0 {
 		return need, err
 	}
@@ -187,7 +187,7 @@ func (h *diskHandlers) collectPaths(ctx context.Context) map[fs.ServerID]string 
 			continue
 		}
 		calls.Go(func() {
-			// A node that does not respond, or runs an earlier release, adds none.
+			// A node that does not respond adds none.
 			theirs, _ := peers.Call[map[fs.ServerID]string](ctx, h.peers, o.Addr, diskPathsCall, nil)
 			mu.Lock()
 			defer mu.Unlock()

@@ -73,9 +73,6 @@ func askLeader[A any](ctx context.Context, f call, request any) (a A, err error)
 	if err == nil {
 		b, err = f(ctx, b)
 	}
-	if fs.KindOf(err) == fs.KindUnsupported {
-		return a, fs.Errorf("disk", fs.KindUnsupported, "", "the leader runs an earlier release; upgrade all nodes first")
-	}
 	if err == nil {
 		err = json.Unmarshal(b, &a)
 	}
@@ -151,14 +148,10 @@ func (h *diskHandlers) show(ctx context.Context, q admin.DiskRequest) (admin.Clu
 
 // showOwn is show for a disk that this node has just changed. The path is the one that it had.
 func (h *diskHandlers) showOwn(ctx context.Context, id fs.ServerID, path string) (admin.ClusterDisk, error) {
-	m, err := h.session.ReportStatus(ctx, h.local.Status(ctx))
-	if err != nil {
+	if _, err := h.session.ReportStatus(ctx, h.local.Status(ctx)); err != nil {
 		return admin.ClusterDisk{}, err
 	}
 	row, err := askLeader[admin.ClusterDisk](ctx, h.leaderShow, id)
-	if fs.KindOf(err) == fs.KindUnsupported { // adding a disk needs nothing new of the leader
-		row, err = h.describe(&m, id), nil
-	}
 	row.Path = path
 	return row, err
 }

@@ -81,7 +81,6 @@ func (h *forwarder) dialLeader(ctx context.Context) (*wire.Admin, error) {
 		return nil, fs.Errorf("functions", fs.KindUnavailable, "", "the leader is starting them; try again")
 	}
 	leader := h.peers.Admin(addr)
-	// Any response will do; an older release does not know the call.
 	if _, err := leader.Call(ctx, peers.PositionCall, nil); fs.KindOf(err) == fs.KindUnavailable {
 		leader.Close()
 		return nil, err

@@ -16,7 +16,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// The calls between nodes. None changes a grant, and releases up to 0.6.0 have none of them.
+// The calls between nodes. None changes a grant.
 const (
 	awaitSavesCall    admin.Method[admin.None, admin.None]         = "trigger.saved"
 	grantsChangedCall admin.Method[admin.None, admin.None]         = "grant.changed"
@@ -64,7 +64,7 @@ func callRoute[Q, A any](ctx context.Context, routes map[string]call, m admin.Me
 
 func (h *grantHandlers) plan(ctx context.Context, q admin.GrantRequest) (plan admin.GrantPlan, err error) {
 	_, err = callRoute(ctx, h.routes, awaitSavesCall, admin.None{})
-	if err != nil && fs.KindOf(err) != fs.KindUnsupported {
+	if err != nil {
 		return plan, err
 	}
 	f, err := callRoute(ctx, h.routes, admin.ShowFunction, admin.FunctionRequest{Trigger: q.Function, Brief: true})
@@ -123,7 +123,7 @@ func (h *grantHandlers) notifyLeader(ctx context.Context) {
 	defer cancel()
 
 	_, err := callRoute(ctx, h.routes, grantsChangedCall, admin.None{})
-	if err != nil && fs.KindOf(err) != fs.KindUnsupported {
+	if err != nil {
 		h.log.Warn("the leader will learn of the changed grants later", "err", err)
 	}
 }
@@ -154,8 +154,6 @@ func (h *grantHandlers) otherNodes(ctx context.Context, q admin.GrantRequest, wa
 		calls.Go(func() {
 			name := h.peers.DisplayName(o.ID, o.Name, o.Addr)
 			switch c, err := peers.Call[comparison](ctx, h.peers, o.Addr, string(compareGrantsCall), q); {
-			case fs.KindOf(err) == fs.KindUnsupported:
-				names[i] = name + ", whose older release has only the flags of `wakefs up` for this"
 			case err != nil:
 				names[i] = name + ", which does not respond at present"
 			case wanted(c):

@@ -107,7 +107,7 @@ func mountRow(m *meta.Mount, now time.Time) admin.Mount {
 }
 
 // allMounts asks the leader for the mounts. A status is useful without them, so it returns none if
-// the leader runs an older release or has just been elected.
+// the leader has just been elected.
 func (h *mountHandlers) allMounts(ctx context.Context) (list []admin.Mount) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

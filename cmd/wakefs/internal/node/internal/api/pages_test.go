@@ -61,16 +61,6 @@ func TestWaitingEventsComeInPages(t *testing.T) {
 	}
 }
 
-// An earlier leader ignores FunctionRequest.After.
-func TestDeadLettersOfEarlierLeader(t *testing.T) {
-	list, more, err := admin.ReadDeadLetters("f", 9, func(admin.FunctionRequest) (admin.List[admin.Invocation], error) {
-		return invocations([]fs.Invocation{{ID: 1}, {ID: 2}}), nil
-	})
-	if err != nil || len(list) != 2 || more {
-		t.Errorf("%+v, %v", list, err)
-	}
-}
-
 func TestRecentEntriesSayWhereTheyAreCut(t *testing.T) {
 	list := make([]funcapi.Entry, 20)
 	for i := range list {

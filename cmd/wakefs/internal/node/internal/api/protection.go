@@ -34,8 +34,8 @@ func (h *assessor) ownCensus(context.Context, struct{}) ([]fs.CensusRow, error) 
 	return h.meta.Census()
 }
 
-// census returns the leader's census. If the leader does not serve it, because it is starting or
-// runs an older release, the stripes are counted here.
+// census returns the leader's census. If the leader does not serve it, as while it starts, the
+// stripes are counted here.
 func (h *assessor) census(ctx context.Context) ([]fs.CensusRow, error) {
 	if h.meta.Leads() {
 		return h.meta.Census()

@@ -17,10 +17,9 @@ import (
 // This file runs a function on the files whose records say so. `run --state`, `run --missing`,
 // `undo --again` and the console all choose their files here.
 //
-// Such a run is a call of its own, and no pass: a leader of an earlier release would ignore a new
-// field in the request or in the record of a pass, and run all files.
+// Such a run is a call of its own, and not a pass.
 
-// runMissing serves "trigger.run-missing".
+// runMissing serves "trigger.run-missing", which the commands of release 0.10.0 call.
 func (h *fileHandlers) runMissing(ctx context.Context, req []byte, w io.Writer) error {
 	q := admin.StateRunRequest{States: []fs.FileState{fs.FileMissing}}
 	if err := json.Unmarshal(req, &q.RunRequest); err != nil {

@@ -193,11 +193,10 @@ func (h *statusHandlers) examine(
 			return diagnosis.Facts{}, err
 		}
 	}
-	roles, oldLeader := rolesOf(h.reporter.meta), false
+	roles := rolesOf(h.reporter.meta)
 	for _, r := range reports {
 		if r != nil && r.Roles[m.Leader] == admin.MetaLeads {
 			st.History, st.Space, st.Format, st.Offsite = r.History, r.Space, r.Format, r.Offsite
-			oldLeader = r.Format == nil
 			roles = r.Roles // this node's replica may be out of date, or no member
 		}
 	}
@@ -227,7 +226,7 @@ func (h *statusHandlers) examine(
 		}
 	}
 	h.assessor.addNodes(st.Protection, nodes)
-	return diagnosis.Facts{Nodes: nodes, Data: data, Cleaning: isCleaning(&cluster, st.Space), OldLeader: oldLeader}, nil
+	return diagnosis.Facts{Nodes: nodes, Data: data, Cleaning: isCleaning(&cluster, st.Space)}, nil
 }
 
 // withoutSilent returns a map in which the disks of nodes that have not reported count as failed.

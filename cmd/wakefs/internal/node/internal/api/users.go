@@ -8,7 +8,6 @@ import (
 	"path"
 	"slices"
 
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/account"
 	"github.com/wakefs/wakefs/triggers/deploy"
@@ -33,7 +32,7 @@ func (h *triggerHandlers) followAccounts(ctx context.Context, _ struct{}) (struc
 // updateFunctions brings the functions in line with a user who has just been changed.
 func (h *userHandlers) updateFunctions(ctx context.Context, u *account.User) error {
 	_, err := h.follow(ctx, []byte("{}"))
-	if err == nil || fs.KindOf(err) == fs.KindUnsupported { // a leader of 0.4.0 or earlier
+	if err == nil {
 		return nil
 	}
 	return fmt.Errorf("%s is changed, but that user's functions may still get the events of the former groups; "+

@@ -82,7 +82,7 @@ func (h *watchHandlers) withMountPoint(next call) call {
 }
 
 // watchLetters returns the named watches, with only the number of their dead letters. It works on
-// any node, and with a leader of any release.
+// any node.
 func (h *statusHandlers) watchLetters(ctx context.Context) (list []admin.Watch, err error) {
 	registered, err := h.session.Triggers(ctx)
 	for i := range registered {

@@ -54,7 +54,7 @@ func TestAttention(t *testing.T) {
 		{"a short wait", function(admin.Function{Postponed: 60}), ""},
 		{"a long wait", function(admin.Function{Postponed: 3600}), "function-waits/f"},
 		{"its own reason", function(admin.Function{Postponed: 3600, WaitsFor: waitsFor(wait.Function, "", "a password")}), "function-waits/f"},
-		{"an older node", func(f *Facts) { f.Nodes[0].AllowedHTTP, f.Nodes[1].AllowedHTTP = "a", "a" }, ""},
+		{"a node that has not said", func(f *Facts) { f.Nodes[0].AllowedHTTP, f.Nodes[1].AllowedHTTP = "a", "a" }, ""},
 		{"other requests", func(f *Facts) { f.Nodes[0].AllowedHTTP, f.Nodes[1].AllowedHTTP = "a", "b" }, "http-differs"},
 		{"no script", function(admin.Function{Missing: true, Backlog: 1}), "function-waits/f"},
 		{"no script and no events", function(admin.Function{Missing: true, WaitsFor: waitsFor(wait.Grant, "", "start one")}), ""},

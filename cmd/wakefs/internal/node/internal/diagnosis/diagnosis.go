@@ -17,6 +17,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/stall"
+	"github.com/wakefs/wakefs/fs/wire"
 )
 
 // Facts are what one node knows about its cluster.
@@ -30,7 +31,6 @@ type Facts struct {
 
 	Data          Data       // zero if NoLeader is set
 	Cleaning      bool       // full disks are being cleaned, and all disks work
-	OldLeader     bool       // its release knows no target
 	SharedDevices [][]string // the paths of this node's disks that share a device
 	Unreached     string     // this node's ID, if it does not respond to the leader
 
@@ -45,7 +45,8 @@ type Facts struct {
 type Node struct {
 	admin.Node
 	Starting    bool
-	StopWaits   string // what its stop waits for; empty unless it is stopping
+	Refusal     *wire.ReleaseError // if it is Unresponsive because of its release
+	StopWaits   string             // what its stop waits for; empty unless it is stopping
 	Stall       stall.Stall
 	Data        string // path of its data directory
 	DataDeleted bool
@@ -199,6 +200,10 @@ func (d *diagnosis) checkWaits(n *Node) {
 func (d *diagnosis) explainUnreachable(n *Node) {
 	what := n.label() + " is unreachable"
 	switch {
+	case n.Refusal != nil:
+		d.add(admin.ProblemUnreachable, n.ID,
+			fmt.Sprintf("%s runs release %v, which cannot work with release %v", n.label(), n.Refusal.Node, n.Refusal.Caller),
+			"stop all nodes, and upgrade them together")
 	case d.NoLeader:
 		d.add(admin.ProblemUnreachable, n.ID, what, "start it, or repair its network")
 	case n.State == admin.NodeDrained:

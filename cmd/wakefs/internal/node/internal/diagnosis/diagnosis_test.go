@@ -8,6 +8,7 @@ import (
 	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/wire"
 )
 
 // cluster returns the facts of working nodes with the given roles.
@@ -44,7 +45,6 @@ func TestProblems(t *testing.T) {
 		{"two nodes", "leads copy", func(*Facts) {}, "", ""},
 		{"a far node", "leads copy far", func(*Facts) {}, "", ""},
 		{"three nodes", three, func(*Facts) {}, "", ""},
-		{"an older node", three, func(f *Facts) { f.Nodes[1].Replica = "" }, "", ""},
 		{"a join that failed", "leads copy none", func(f *Facts) {
 			f.Nodes[2].Addr, f.Nodes[2].Disks, f.Nodes[2].Unresponsive = "", 0, true
 		}, "", ""},
@@ -56,6 +56,10 @@ func TestProblems(t *testing.T) {
 		{"a drained node is gone", five, func(f *Facts) {
 			f.Nodes[2].Unresponsive, f.Nodes[2].State = true, admin.NodeDrained
 		}, "node-unreachable", "node remove id2 --data"},
+		{"a node's release is refused", five, func(f *Facts) {
+			f.Nodes[2].Unresponsive = true
+			f.Nodes[2].Refusal = &wire.ReleaseError{Node: wire.EarlierReleases, Caller: 11}
+		}, "node-unreachable", "0.9.0 or earlier, which cannot work with release 0.11.0; stop all nodes"},
 		{"a node starts", three, func(f *Facts) { f.Nodes[1].Starting = true }, "node-unreachable", "is starting"},
 		{"the copy is gone", "leads copy", func(f *Facts) {
 			f.Nodes[1].Unresponsive, f.Data.SingleCopy, f.Status.Degraded = true, true, 2
@@ -88,10 +92,6 @@ func TestProblems(t *testing.T) {
 			misplace(f)
 			f.Status.Protection.Stalled, f.Status.Protection.Add = true, []admin.NewDisk{{Node: "box2", Size: 1 << 30}}
 		}, "no-redundancy", "add a disk of 1.0 GiB to node box2"},
-		{"an older leader", "leads copy", func(f *Facts) {
-			misplace(f)
-			f.OldLeader = true
-		}, "no-redundancy", "upgrade the leader"},
 		{"one failure of two", five, func(f *Facts) {
 			misplace(f)
 			f.Data.Exposed, f.Data.Critical = protection.Amount{}, nil

@@ -12,7 +12,7 @@ import (
 )
 
 // Local is what only a node itself can find out. It sends that to the others, so that Attention has
-// the same entries on every node. A node of 0.6.0 or earlier sends nothing.
+// the same entries on every node.
 type Local struct {
 	Sandbox      string                 `json:"sandbox,omitempty"`  // why functions cannot run
 	Programs     string                 `json:"programs,omitempty"` // why no program can

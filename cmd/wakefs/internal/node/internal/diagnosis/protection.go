@@ -54,8 +54,6 @@ func (d *diagnosis) checkProtection() {
 	}
 	text, p := strings.Join(what, " and "), d.Status.Protection
 	switch {
-	case p != nil && p.ToMove > 0 && d.OldLeader:
-		d.add(kind, "", text+" for now", "if that lasts, upgrade the leader, whose release does not move all such data")
 	case data.RebuildWaits:
 		d.add(kind, "", text+", and "+rebuildWaits(p), rebuildAdvice(p), "protect")
 	case p != nil && p.Stalled:

@@ -86,11 +86,9 @@ func (m *Manager) checkUnneeded(ctx context.Context, id fs.ServerID) error {
 		return err
 	case !s.Lost || m.Servers.Path(id) != "" || need.Stripes > 0:
 		return refusal(id, "its removal has not ended, so nothing was erased; `wakefs disk list` shows the progress")
-	case need.Unreadable == nil:
-		return refusal(id, "the leader runs an earlier release, so nothing was erased; upgrade all nodes first")
-	case *need.Unreadable > 0:
+	case need.Unreadable > 0:
 		return refusal(id, "%s of data cannot be read, and this disk may still have some of it, so nothing was erased; "+
-			"see `wakefs status`", humanize.IBytes(*need.Unreadable))
+			"see `wakefs status`", humanize.IBytes(need.Unreadable))
 	}
 	return nil
 }

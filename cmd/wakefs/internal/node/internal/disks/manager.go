@@ -40,13 +40,12 @@ type Need struct {
 	Bytes   uint64 `json:"bytes"`   // of their data
 	Lost    uint64 `json:"lost"`    // bytes that would be lost if the disk were given up now
 	Total   uint64 `json:"total"`   // bytes that files and named snapshots take on all disks
-	// Unreadable is the bytes that the other disks cannot provide, for any reason. A leader of an
-	// earlier release leaves it nil.
-	Unreadable *uint64 `json:"unreadable,omitempty"`
+	// Unreadable is the bytes that the other disks cannot provide, for any reason.
+	Unreadable uint64 `json:"unreadable"`
 	// Offsite is the part of Lost that the off-site copy has.
 	Offsite uint64 `json:"offsite,omitempty"`
-	// Cost is that of doing without the disk. A leader of an earlier release leaves it nil.
-	Cost *protection.Cost `json:"cost,omitempty"`
+	// Cost is that of doing without the disk.
+	Cost protection.Cost `json:"cost"`
 }
 
 // Start must be called before any other method, and once the node has saved its layout for the

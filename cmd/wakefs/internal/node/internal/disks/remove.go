@@ -219,8 +219,7 @@ func (m *Manager) checkSpace(ctx context.Context, cluster *fs.ClusterMap, s *fs.
 		return err
 	}
 	with, without := protection.CapacityWithout(cluster, s.ID)
-	cost := cmp.Or(need.Cost, &protection.Cost{Kept: need.Total, Capacity: without})
-	if !cost.Fits() && need.Total <= with {
+	if !need.Cost.Fits() && need.Total <= with {
 		return refusal(s.ID, "the files take %s, and without it there is room for only %s with their protection, "+
 			"of which new data needs a part; it stays. "+
 			"Add a disk first, or use `wakefs disk replace` with a disk that is large enough",

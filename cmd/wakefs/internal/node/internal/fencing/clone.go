@@ -2,10 +2,12 @@ package fencing
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/wire"
 )
 
 // listedElsewhere returns the address that the membership list has for this node, and whether that
@@ -26,8 +28,9 @@ func (f *Fence) CheckClone(ctx context.Context) error {
 		return nil
 	}
 	p, err := f.peers.PositionAt(ctx, addr)
-	older := fs.KindOf(err) == fs.KindUnsupported // release 0.2.0 does not know the call
-	if (older || err == nil && p.Process != f.peers.Process()) && f.peers.Identity().NodeAt(addr) == f.peers.Self() {
+	_, isRefused := errors.AsType[*wire.ReleaseError](err)
+	isAnother := isRefused || (err == nil && p.Process != f.peers.Process())
+	if isAnother && f.peers.Identity().NodeAt(addr) == f.peers.Self() {
 		return cloneError(f.peers.Self(), "is already running at", addr)
 	}
 	return nil

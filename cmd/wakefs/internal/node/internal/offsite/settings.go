@@ -61,11 +61,11 @@ type journal struct {
 	// WaitingSince is the time of the oldest change that an unfinished round was to save.
 	WaitingSince time.Time `json:"waiting_since,omitzero"`
 	// Base is the newest point that this very metadata has made, or was restored from. Point may be
-	// another site's. A leader of release 0.4.0 drops it.
+	// another site's.
 	Base pointID `json:"base,omitzero"`
 	// LastPack is the highest pack that a point up to Reserved may name, or 0 if that is unknown.
 	LastPack fs.PackID `json:"last_pack,omitempty"`
-	// Unnamed has packs that no such point names. A leader of release 0.7.0 or earlier drops it.
+	// Unnamed has packs that no such point names.
 	Unnamed repo.PackSet `json:"unnamed,omitempty"`
 }
 

@@ -91,9 +91,8 @@ func (t *Tracker) exchangeWith(ctx context.Context, addrs []string) map[string]s
 			ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 			defer cancel()
 			theirs, err := Call[[]string](ctx, t.set, addr, AddressesCall, t.addresses())
-			responded := err == nil || fs.KindOf(err) == fs.KindUnsupported // by an earlier release
 			id := t.set.identity.NodeAt(addr)
-			if !responded || id == "" || id == t.set.self {
+			if err != nil || id == "" || id == t.set.self {
 				return
 			}
 			t.addHints(theirs)

@@ -65,12 +65,7 @@ func (sc *Scrubber) verifyAtLeader(ctx context.Context, q admin.CheckRequest) (V
 	if leader.addr == "" {
 		return Verdict{}, fs.Errorf("verify metadata", fs.KindUnavailable, "", "no leader is known; try again")
 	}
-	v, err := peers.Call[Verdict](ctx, sc.peers, leader.addr, VerifyCall, q)
-	if fs.KindOf(err) == fs.KindUnsupported { // the leader runs an older release
-		v.Unchecked = append(v.Unchecked, leader.name)
-		return v, nil
-	}
-	return v, err
+	return peers.Call[Verdict](ctx, sc.peers, leader.addr, VerifyCall, q)
 }
 
 // replica is a member of the raft group during a verification.
