@@ -52,10 +52,7 @@ func (l *Launcher) startInImage(spec *Spec, call Call) (*Process, error) {
 		return nil, err
 	}
 
-	key := image.Key{Digest: spec.Image}
-	if host, ok := call.Host.(owned); ok {
-		key.Owner = host.Owner()
-	}
+	key := image.Key{Digest: spec.Image, Owner: call.Owner}
 	tree, unuse := l.Images.Use(key)
 	if tree == nil {
 		return nil, &SandboxError{errors.New("this node has not unpacked the function's image")}

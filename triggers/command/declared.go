@@ -146,18 +146,11 @@ func checkReadable(at string) error {
 	return errorf(fs.ErrPermission, "programs run as a user of their own, who may not read %s; run chmod -R o+rX on it", at)
 }
 
-// owned is an optional interface of a wake.Host.
-type owned interface {
-	// Owner returns the user as whom the function runs.
-	Owner() uint32
-}
-
 // checkUser returns an error if a path was allowed only for the functions of other users. It may
 // lie in a private folder of the machine.
 func (p *Policy) checkUser(at string, call Call) error {
 	users, restricted := p.declared.Users[at]
-	host, knowsOwner := call.Host.(owned)
-	if !restricted || knowsOwner && (host.Owner() == 0 || slices.Contains(users, host.Owner())) {
+	if !restricted || call.Owner == 0 || slices.Contains(users, call.Owner) {
 		return nil
 	}
 	return errorf(fs.ErrPermission, "this node shows %s only to the functions of other users; run %s on it", at, allowCommand)

@@ -4,7 +4,7 @@
 // The node starts its own binary as the init process of new mount, PID, network, IPC and UTS
 // namespaces. That process mounts FUSE as its root and hands the descriptor to the node, mounts
 // parts of the machine on top, drops its privileges and starts the program. The node serves the
-// mount from the function's wake.Host, so a program can do nothing that its function cannot, and
+// mount from the function's Host, so a program can do nothing that its function cannot, and
 // what it writes is part of the function's transaction. No other process sees the mount. The kernel
 // ends every process of the sandbox with the init process, and that one with the node.
 //

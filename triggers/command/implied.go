@@ -18,26 +18,13 @@ type givens struct {
 	users map[uint32]string    // a path for each of their owners except root
 }
 
-// A recentStater is a host that can answer from what it has just looked up.
-type recentStater interface {
-	RecentStat(name string) (wake.Attr, error)
-}
-
-// recentStat returns the attributes of a file as cheaply as the host can. It follows no link.
-func recentStat(host wake.Host, p string) (wake.Attr, error) {
-	if host, ok := host.(recentStater); ok {
-		return host.RecentStat(p)
-	}
-	return host.Stat(p, false)
-}
-
-func statGivens(host wake.Host, paths []string) (givens, error) {
+func statGivens(host Host, paths []string) (givens, error) {
 	g := givens{attrs: map[string]wake.Attr{}, users: map[uint32]string{}}
 	for _, p := range paths {
-		if !mayLook(host, p) { // the argument may be no path at all
+		if !host.MayLook(p) { // the argument may be no path at all
 			continue
 		}
-		a, err := recentStat(host, p)
+		a, err := host.RecentStat(p)
 		if errors.Is(err, wake.ErrIO) {
 			return g, err
 		}
@@ -57,13 +44,6 @@ func (g *givens) exists(p string) bool {
 	return ok
 }
 
-// guarder is an optional interface of a wake.Host.
-type guarder interface {
-	// Guards returns the attributes of a file, and then those of the directories above it that do
-	// not contain other. Each mode has only what the inode's ACL grants to a whole class.
-	Guards(file, other string) ([]wake.Attr, error)
-}
-
 // reveals reports whether the program may see an existing file that the paths in namers imply.
 func (v *view) reveals(p string, a *wake.Attr, namers []string) (bool, error) {
 	if a.Mode&fs.ModeSymlink != 0 { // it leads only to what is visible
@@ -78,12 +58,9 @@ func (v *view) reveals(p string, a *wake.Attr, namers []string) (bool, error) {
 		return true, nil
 	}
 	for uid, own := range v.scope.givens.users {
-		guards := []wake.Attr{*a}
-		if host, ok := v.call.Host.(guarder); ok {
-			var err error
-			if guards, err = host.Guards(p, own); err != nil { // the user can enter the folders above own
-				return false, err
-			}
+		guards, err := v.call.Host.Guards(p, own) // the user can enter the folders above own
+		if err != nil {
+			return false, err
 		}
 		if !readableBy(uid, guards) {
 			return false, nil

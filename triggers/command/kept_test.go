@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -87,7 +88,7 @@ func TestKeptSandboxHasNothingOfTheLastProgram(t *testing.T) {
 			locks := map[bool]string{true: "lock"}[name == "a socket and a lock"]
 			look := func() string {
 				files["/in/a"] = "other"
-				w.call.Host = newWorld(t, files).Host
+				w.call.Host = testhost.Of(newWorld(t, files).Host)
 				return strings.Replace(w.ok(python(job, warm, "/in/a", locks)), "None None", "None ", 1)
 			}
 			if want == "" {
@@ -95,7 +96,7 @@ func TestKeptSandboxHasNothingOfTheLastProgram(t *testing.T) {
 				w.launcher.Kept.Clear()
 			}
 
-			w.call.Host = w.Host
+			w.call.Host = testhost.Of(w.Host)
 			for _, name := range []string{"/in/a", "/in/first", "/top"} {
 				w.Write(name, "first")
 			}
@@ -120,7 +121,7 @@ func TestKeptSandboxIsForOneVersion(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(w *world){
 		"another version": func(w *world) { w.call.Version = "f@2" },
-		"another owner":   func(w *world) { w.call.Host = ownedHost{w.Host} },
+		"another owner":   func(w *world) { w.call.Owner = 7 },
 		"another budget":  func(w *world) { w.call.Limits.Memory /= 2 },
 		"other grants":    func(w *world) { w.launcher.Kept.Clear() },
 		"a failure":       func(w *world) { w.refused(shell("false")) },
@@ -135,10 +136,6 @@ func TestKeptSandboxIsForOneVersion(t *testing.T) {
 		}
 	}
 }
-
-type ownedHost struct{ wake.Host }
-
-func (ownedHost) Owner() uint32 { return 7 }
 
 func TestKeptSandboxEndsWithItsGrants(t *testing.T) {
 	t.Parallel()

@@ -54,7 +54,8 @@ type Spec struct {
 
 // A Call is the function that a program runs for.
 type Call struct {
-	Host   wake.Host
+	Host   Host   // nil for a probe, whose program sees no file of wakefs
+	Owner  uint32 // the user as whom the function runs
 	Meter  Meter
 	Lock   sync.Locker // held while Host or Meter is used
 	Limits Limits
@@ -141,22 +142,16 @@ func (l *Launcher) find(program string, call Call) (string, error) {
 	if !script.IsProgramFile(program) {
 		return l.Policy.Find(program)
 	}
-	host, ok := call.Host.(interface{ CheckProgram(file string) error })
-	if !ok {
-		return "", wake.ErrNotSupported
-	}
 	call.Lock.Lock()
 	defer call.Lock.Unlock()
-	return program, host.CheckProgram(program)
+	return program, call.Host.CheckProgram(program)
 }
 
 func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*Process, error) {
 	j := &sandboxinit.Job{File: file, Args: append([]string{file}, spec.Args[1:]...), Dir: cmp.Or(spec.Dir, "/tmp")}
 	wanted.user, wanted.home = "wakefs", "/tmp"
 	wanted.execView = script.IsProgramFile(spec.Args[0]) || slices.Contains(namedPaths(spec), wake.FilesDir)
-	if host, ok := call.Host.(owned); ok {
-		wanted.owner = host.Owner()
-	}
+	wanted.owner = call.Owner
 	t, err := typedOf(spec, call)
 	if err != nil {
 		return nil, err

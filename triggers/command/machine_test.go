@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -53,7 +54,7 @@ func TestHabitsWorkAsOnAMachine(t *testing.T) {
 
 // sharingHost lets calls share every file, and notes whether one was opened for reading.
 type sharingHost struct {
-	wake.Host
+	*testhost.Host
 	takesTurn bool
 }
 
@@ -72,7 +73,7 @@ func TestLockedAppendTakesItsTurnAsOnAMachine(t *testing.T) {
 		"flock /tmp/lock sh -c 'echo b' >>$1": true,
 	} {
 		w := newWorld(t, map[string]string{"/out/all": "a\n"})
-		host := &sharingHost{Host: w.Host}
+		host := &sharingHost{Host: testhost.Of(w.Host)}
 		w.call.Host = host
 		w.ok(shell(script, "/out/all"))
 
@@ -138,7 +139,7 @@ func TestMissingLibraryFailsTheCall(t *testing.T) {
 
 // accessHost notes the owners and groups that a command line has chosen.
 type accessHost struct {
-	wake.Host
+	*testhost.Host
 	chosen map[string]string
 }
 
@@ -155,7 +156,7 @@ func (h accessHost) SetAccess(p string, _ []string, change wake.Change) (bool, e
 func TestOwnersAreChosenAsOnAMachine(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, map[string]string{"/out/old": ""})
-	host := accessHost{w.Host, map[string]string{}}
+	host := accessHost{testhost.Of(w.Host), map[string]string{}}
 	w.call.Host = host
 	w.ok(w.commandLine("", `cd /out; mkdir d; touch a b c d/e; chgrp 11 /out/a; chown 12 a; chown -R 13:14 d
 		perl -e 'open F, "b"; chown(-1, 15, *F, "c") == 2 or die $!'; cp -p old same

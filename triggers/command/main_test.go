@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
@@ -148,7 +149,10 @@ func newWorld(t *testing.T, files map[string]string, paths ...string) *world {
 		t.Fatal(err)
 	}
 	w := &world{World: waketest.New(t, files), t: t, launcher: &Launcher{Policy: policy, Kept: &Kept{forever: true}, Spawn: spawn}, meter: &testMeter{}}
-	w.call = Call{Host: w.Host, Meter: w.meter, Lock: new(sync.Mutex), Limits: Limits{CPU: time.Hour, Memory: 1 << 30}}
+	w.call = Call{
+		Host: testhost.Of(w.Host), Owner: testhost.Owner, Meter: w.meter, Lock: new(sync.Mutex),
+		Limits: Limits{CPU: time.Hour, Memory: 1 << 30},
+	}
 	t.Cleanup(w.launcher.Kept.Clear)
 	return w
 }

@@ -71,13 +71,6 @@ func (v *view) noteAbsent(dir *node, name string) {
 	}
 }
 
-// peeker is an optional interface of a wake.Host.
-type peeker interface {
-	// Peek returns those of the paths that exist, and up to limit names in each of the directories.
-	// The call does not depend on the answer.
-	Peek(paths, dirs []string, limit int) (existing []string, names map[string][]string)
-}
-
 // differences are the paths at which the sandbox has made a difference to a program.
 type differences struct {
 	misses
@@ -137,12 +130,11 @@ func (v *view) unnamedDirs() (paths []string) {
 
 // withheld returns the existing ones of the sought paths, and entries that listings have left out.
 func (v *view) withheld(sought []string) (existing, unlisted []string) {
-	host, ok := v.call.Host.(peeker)
-	if !ok || len(sought)+len(v.misses.listed) == 0 {
+	if v.call.Host == nil || len(sought)+len(v.misses.listed) == 0 {
 		return nil, nil
 	}
 
-	existing, names := host.Peek(sought, v.misses.listed, pageSize)
+	existing, names := v.call.Host.Peek(sought, v.misses.listed, pageSize)
 	for _, dir := range v.misses.listed {
 		for _, name := range names[dir] {
 			p := path.Join(dir, name)

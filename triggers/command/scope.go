@@ -84,7 +84,7 @@ func scopeOf(spec *Spec, t *typed, binds []sandboxinit.Bind, call Call) (*scope,
 			paths = append(paths, p)
 			continue
 		}
-		if !mayLook(call.Host, p) { // so it means the machine's file
+		if !call.Host.MayLook(p) { // so it means the machine's file
 			continue
 		}
 		if _, err := call.Host.Stat(p, false); err == nil && p != covering[i] {

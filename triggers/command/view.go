@@ -18,7 +18,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// view serves a wake.Host to the kernel as the root directory of one sandbox. Its fields are
+// view serves a Host to the kernel as the root directory of one sandbox. Its fields are
 // guarded by call.Lock. The function waits while its program runs, so the kernel may cache
 // everything for good, write back lazily and keep locks to itself; see claimer.
 type view struct {
@@ -110,7 +110,10 @@ func newView(call Call, s *scope, spec *Spec, t *typed, owner uint32, binds []sa
 		nodePaths: spec.NodePaths, typed: t,
 	}
 
-	o := overlay.Options{Host: call.Host, State: spec.State, Results: spec.Results, From: spec.From, MakeDir: v.mkdirImplied}
+	o := overlay.Options{
+		Host: call.Host, Owner: call.Owner, MakeDir: v.mkdirImplied,
+		State: spec.State, Results: spec.Results, From: spec.From,
+	}
 	if t != nil {
 		o.Terminal = t.Terminal
 	}
@@ -280,7 +283,7 @@ func (v *view) findInHost(dir *node, name string) (*node, error) {
 	namers := v.scope.namers(dir.path(), name)
 	program := p == v.scope.program
 	visible := dir.visible || len(namers) > 0 || program || p == wake.WorkDir
-	isFencedOut := v.isStrict() && !dir.visible && !mayLook(v.call.Host, p)
+	isFencedOut := v.isStrict() && !dir.visible && !v.call.Host.MayLook(p)
 	if p == "" || isFencedOut || (!visible && !v.scope.leadsOn(p)) {
 		n, err := v.findAlias(dir, name)
 		if n == nil {
@@ -295,7 +298,7 @@ func (v *view) findInHost(dir *node, name string) (*node, error) {
 		return nil, err
 	}
 	// The kernel follows symbolic links, so they lead only to what is visible anyway.
-	a, err := recentStat(v.call.Host, p)
+	a, err := v.call.Host.RecentStat(p)
 	missing := errors.Is(err, fs.ErrNotExist)
 	implied := visible && !program && !v.scope.named[p] && (!dir.visible || dir.implied)
 	if implied && err == nil {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -205,7 +206,7 @@ func TestNameImpliesNoPrivateFile(t *testing.T) {
 
 // faultyHost has files that cannot be read, or not be closed.
 type faultyHost struct {
-	wake.Host
+	*testhost.Host
 	read, close error
 }
 
@@ -226,15 +227,15 @@ func (f faultyFile) Close() error                      { return f.h.close }
 func TestLostDataFailsTheCommand(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, map[string]string{"/a": "data"})
-	w.call.Host = &faultyHost{Host: w.Host, read: wake.ErrIO}
+	w.call.Host = &faultyHost{Host: testhost.Of(w.Host), read: wake.ErrIO}
 	if _, _, err := w.run(shell(`cat "$1" || true`, "/a")); !errors.Is(err, wake.ErrIO) {
 		t.Errorf("after a failed read: %v", err)
 	}
-	w.call.Host = &faultyHost{Host: w.Host, close: wake.ErrNoSpace}
+	w.call.Host = &faultyHost{Host: testhost.Of(w.Host), close: wake.ErrNoSpace}
 	if _, _, err := w.run(shell(`echo x > "$1"`, "/b")); !errors.Is(err, wake.ErrNoSpace) {
 		t.Errorf("after a failed close: %v", err)
 	}
-	w.call.Host, w.meter.maxWritten = w.Host, 1<<20
+	w.call.Host, w.meter.maxWritten = testhost.Of(w.Host), 1<<20
 	if _, _, err := w.run(shell(`cat /dev/zero > "$1"; sleep 1000`, "/c")); err != errOverBudget {
 		t.Errorf("beyond the budget: %v", err)
 	}
@@ -244,7 +245,7 @@ func TestLostDataFailsTheCommand(t *testing.T) {
 }
 
 // writeOnlyHost has files that may be written, but not read.
-type writeOnlyHost struct{ wake.Host }
+type writeOnlyHost struct{ *testhost.Host }
 
 func (h writeOnlyHost) Open(p string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostFile, wake.Attr, error) {
 	if flag&wake.OpenRead != 0 {
@@ -256,7 +257,7 @@ func (h writeOnlyHost) Open(p string, flag wake.OpenFlag, perm fs.FileMode) (wak
 func TestAppendToUnreadableFile(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, map[string]string{"/log": "one\n"})
-	w.call.Host = writeOnlyHost{w.Host}
+	w.call.Host = writeOnlyHost{testhost.Of(w.Host)}
 	w.ok(shell(`echo two >> "$1" && echo three >> "$1"`, "/log"))
 	got := w.Read("/log")
 	if got != "one\ntwo\nthree\n" {

@@ -12,16 +12,9 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// appender is an optional interface of a wake.Host.
-type appender interface {
-	// Appends reports whether calls can share a file, as long as they open it only for writing.
-	Appends(path string) bool
-}
-
 func (v *view) onlyAppends(n *node, flags uint32) bool {
-	host, ok := v.call.Host.(appender)
 	isAppend := flags&(unix.O_ACCMODE|unix.O_APPEND) == unix.O_WRONLY|unix.O_APPEND
-	return ok && isAppend && !n.created && host.Appends(n.path())
+	return isAppend && !n.created && v.call.Host.Appends(n.path())
 }
 
 // takeTurnIfLocked precedes each write. A process that appends under a lock relies on the size that

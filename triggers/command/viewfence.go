@@ -15,18 +15,6 @@ import (
 // A script that has worked in a terminal rarely checks for errors that it never met there. So what
 // the sandbox refuses or hides of the user's files fails a command line, whatever its exit code.
 
-// fenced is an optional interface of a wake.Host that confines its function to some folders.
-type fenced interface {
-	// MayLook and MayChange report whether the confinement admits a path. They record no refusal.
-	MayLook(path string) bool
-	MayChange(path string) bool
-}
-
-func mayLook(host wake.Host, p string) bool {
-	fence, ok := host.(fenced)
-	return !ok || fence.MayLook(p)
-}
-
 // isStrict reports whether the program is a command line in an image, or with the record of its
 // terminal.
 func (v *view) isStrict() bool { return v.typed != nil && (v.typed.inImage || v.typed.IsRecorded()) }
@@ -35,7 +23,6 @@ func isCache(p string) bool { return slices.ContainsFunc(strings.Split(p, "/"), 
 
 // noteDenied is given the result of a change to some paths, and returns the program's error.
 func (v *view) noteDenied(err error, paths ...string) error {
-	fence, isFenced := v.call.Host.(fenced)
 	for _, p := range paths {
 		if errors.Is(err, wake.ErrReadOnly) || errors.Is(err, fs.ErrPermission) {
 			v.noteRefused(p)
@@ -43,7 +30,7 @@ func (v *view) noteDenied(err error, paths ...string) error {
 		if errors.Is(err, wake.ErrReadOnly) && script.Within(p, wake.FilesDir) {
 			record(&v.misses.readOnly, p)
 		}
-		if errors.Is(err, fs.ErrPermission) && v.isStrict() && isFenced && !fence.MayChange(p) {
+		if errors.Is(err, fs.ErrPermission) && v.isStrict() && !v.call.Host.MayChange(p) {
 			return v.refuse(p)
 		}
 	}

@@ -55,19 +55,12 @@ func (v *view) Create(_ <-chan struct{}, in *fuse.CreateIn, name string, out *fu
 	return fuse.OK
 }
 
-// umasker is an optional interface of a wake.Host that knows default ACLs, which override a umask.
-type umasker interface{ SetUmask(mask fs.FileMode) }
-
-// useUmask returns the permissions with which to create a file or directory. The Host may apply the
+// useUmask returns the permissions with which to create a file or directory. The Host applies the
 // umask itself, until restore is called.
 func (v *view) useUmask(mode, umask uint32) (perm fs.FileMode, restore func()) {
 	perm, mask := fs.FileMode(mode).Perm(), fs.FileMode(umask).Perm()
-	host, ok := v.call.Host.(umasker)
-	if !ok {
-		return perm &^ mask, func() {}
-	}
-	host.SetUmask(mask & 0o077) // Create needs the owner's bits
-	return perm &^ (mask & 0o700), func() { host.SetUmask(0) }
+	v.call.Host.SetUmask(mask & 0o077) // Create needs the owner's bits
+	return perm &^ (mask & 0o700), func() { v.call.Host.SetUmask(0) }
 }
 
 func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
@@ -151,16 +144,11 @@ func (v *view) reopen(n *node, flag wake.OpenFlag) error {
 	}
 	v.detach(n)
 	v.attach(n, f, flag)
-	if f, ok := f.(claimer); ok && flag&wake.OpenWrite != 0 && !n.created {
-		return v.abort(f.Claim())
+	if flag&wake.OpenWrite != 0 && !n.created {
+		return v.abort(v.call.Host.Claim(f))
 	}
 	return nil
 }
-
-// claimer is an optional interface of a wake.HostFile. The locks of a program do not leave its
-// sandbox, so Claim stands in for them: it fails if others have the file locked, and keeps the call
-// from committing while they do.
-type claimer interface{ Claim() error }
 
 func (v *view) attach(n *node, f wake.HostFile, flag wake.OpenFlag) {
 	n.file, n.flag = f, flag
@@ -332,9 +320,6 @@ func (v *view) applyPending(n *node) error {
 	return v.call.Host.SetAttr(n.path(), change)
 }
 
-// truncater is an optional interface of a wake.HostFile. It works for a file without a name.
-type truncater interface{ Truncate(size int64) error }
-
 func (v *view) truncate(n *node, size int64) error {
 	if v.guards.Of(n.fileID()) != nil && size > 0 {
 		return v.checkRead(n)
@@ -348,14 +333,14 @@ func (v *view) truncate(n *node, size int64) error {
 		return nil
 	}
 	err := v.countOp()
-	switch f, ok := n.file.(truncater); {
+	switch {
 	case err != nil:
 	case overwrite:
 		err = v.recreate(n)
 	case n.path() != "":
 		err = v.call.Host.SetAttr(n.path(), wake.Change{Size: &size})
-	case ok:
-		err = f.Truncate(size)
+	case n.file != nil:
+		err = v.call.Host.Truncate(n.file, size)
 	default:
 		err = fs.ErrPermission
 	}

@@ -87,12 +87,6 @@ func (v *view) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name string
 	return v.SetAttr(cancel, &fuse.SetAttrIn{SetAttrInCommon: chown}, new(fuse.AttrOut))
 }
 
-// accessSetter is an optional interface of a wake.Host.
-type accessSetter interface {
-	// SetAccess applies as much of a mode, owner and group as the function and the sources allow.
-	SetAccess(path string, from []string, change wake.Change) (isWhole bool, err error)
-}
-
 // applyChosen is called when the results have the permissions of their sources.
 func (v *view) applyChosen(n *node, isResult bool) error {
 	change, p, sources := n.chosen, n.path(), v.sourcesOf(n)
@@ -103,16 +97,15 @@ func (v *view) applyChosen(n *node, isResult bool) error {
 		return nil
 	}
 
-	host, ok := v.call.Host.(accessSetter)
 	isOwn := v.layers.InState(p) || n.isLayered() || n.lowerEntry() != nil
-	if !ok || isOwn || n.missing || n.attr.Mode&fs.ModeSymlink != 0 {
+	if isOwn || n.missing || n.attr.Mode&fs.ModeSymlink != 0 {
 		record(&v.misses.access, p)
 		return nil
 	}
 
-	isWhole, err := host.SetAccess(p, sources, change)
+	isWhole, err := v.call.Host.SetAccess(p, sources, change)
 	if !isWhole && err == nil && !isResult && n.chosen.Mode != nil {
-		isWhole, err = v.setOwnersBeforeMode(host, n, change)
+		isWhole, err = v.setOwnersBeforeMode(n, change)
 	}
 	if !isWhole {
 		record(&v.misses.access, p)
@@ -124,7 +117,7 @@ func (v *view) applyChosen(n *node, isResult bool) error {
 
 // setOwnersBeforeMode is for an existing file that the program has also closed. Those who could
 // read that file before gain nothing by its new owner or group.
-func (v *view) setOwnersBeforeMode(host accessSetter, n *node, owners wake.Change) (isWhole bool, err error) {
+func (v *view) setOwnersBeforeMode(n *node, owners wake.Change) (isWhole bool, err error) {
 	p := n.path()
 	a, err := v.call.Host.Stat(p, false)
 	closed := a.Mode &^ fs.ModeType
@@ -135,7 +128,7 @@ func (v *view) setOwnersBeforeMode(host accessSetter, n *node, owners wake.Chang
 	if err := v.call.Host.SetAttr(p, wake.Change{Mode: new(closed | n.unchosen)}); err != nil {
 		return false, err
 	}
-	isWhole, err = host.SetAccess(p, []string{p}, owners)
+	isWhole, err = v.call.Host.SetAccess(p, []string{p}, owners)
 	return isWhole, errors.Join(err, v.call.Host.SetAttr(p, wake.Change{Mode: &closed}))
 }
 

@@ -45,7 +45,7 @@ func (v *view) mayName(dir *node, name string) (string, error) {
 		return "", v.noteDenied(wake.ErrReadOnly, p)
 	case v.layers.IsReserved(dir.path(), name):
 		return "", fs.ErrPermission
-	case !dir.visible && !v.scope.parents[dir.path()], v.isStrict() && !mayLook(v.call.Host, p):
+	case !dir.visible && !v.scope.parents[dir.path()], v.isStrict() && !v.call.Host.MayLook(p):
 		return "", v.refuse(p)
 	}
 	if err := v.countOp(); err != nil {
@@ -90,17 +90,9 @@ func (v *view) makeDir(dir *node) error {
 	return nil
 }
 
-// dirMaker is an optional interface of a wake.Host; package wake documents it.
-type dirMaker interface {
-	MakeDir(path string, forResult bool) error
-}
-
 // mkdirImplied creates a directory that the program takes for granted.
 func (v *view) mkdirImplied(p string) error {
-	if host, ok := v.call.Host.(dirMaker); ok {
-		return host.MakeDir(p, len(v.from) > 0)
-	}
-	return v.call.Host.Mkdir(p, 0o755)
+	return v.call.Host.MakeDir(p, len(v.from) > 0)
 }
 
 // newName calls create with the path of a new name, and replies with its node.

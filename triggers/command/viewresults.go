@@ -14,22 +14,12 @@ import (
 // extends, or reads and then replaces, derives from its earlier content too: otherwise the last
 // upload would decide who reads a table of all.
 
-// sourceHolder is an optional interface of a wake.Host.
-type sourceHolder interface {
-	// HoldSource makes results derive from a file as it is now, until ReleaseSources.
-	HoldSource(path string) error
-	// RenewSource is HoldSource, and reports whether the permissions differ from those held before.
-	RenewSource(path string) (changed bool, err error)
-	ReleaseSources()
-}
-
 // holdSources must be called before a file or directory loses its name or its content, since
 // results get their permissions only when the program has ended. n may be nil.
 func (v *view) holdSources(n *node) error {
 	v.closeParked(n)
 
-	host, ok := v.call.Host.(sourceHolder)
-	if !ok || n == nil || len(v.from) == 0 {
+	if n == nil || len(v.from) == 0 {
 		return nil
 	}
 
@@ -42,7 +32,7 @@ func (v *view) holdSources(n *node) error {
 		if v.held[source] {
 			continue
 		}
-		err := host.HoldSource(source)
+		err := v.call.Host.HoldSource(source)
 		if errors.Is(err, fs.ErrNotExist) { // inherit reports that, unless it is the result itself
 			continue
 		}
@@ -89,8 +79,8 @@ func (v *view) context() *wake.Context { return wake.NewContext(v.call.Host, wak
 
 // finish closes what the kernel has not released, and applies wake.Cmd.From.
 func (v *view) finish() {
-	if host, ok := v.call.Host.(sourceHolder); ok {
-		defer host.ReleaseSources()
+	if len(v.from) > 0 {
+		defer v.call.Host.ReleaseSources()
 	}
 
 	var results []*node
@@ -131,10 +121,9 @@ func (v *view) isResult(n *node) bool {
 // renewSources holds the sources that still have their names, and reports whether the permissions
 // of one have changed since the last time.
 func (v *view) renewSources() (changed bool) {
-	host, ok := v.call.Host.(sourceHolder)
 	for _, source := range v.from {
-		if ok && !v.held[source] && !script.Within(source, wake.WorkDir) {
-			differs, _ := host.RenewSource(source) // inherit meets the error too
+		if !v.held[source] && !script.Within(source, wake.WorkDir) {
+			differs, _ := v.call.Host.RenewSource(source) // inherit meets the error too
 			changed = changed || differs
 		}
 	}
@@ -152,11 +141,6 @@ func (v *view) inheritAll(results []*node) {
 	}
 }
 
-// linkOwner is an optional interface of a wake.Host.
-type linkOwner interface {
-	Lchown(path string, uid, gid uint32) error
-}
-
 // inherit gives a result the owner and permissions of its sources. A symbolic link gets the owner
 // of the first: functions follow a link of root's anywhere, and whoever owns its directory can move
 // it.
@@ -168,13 +152,12 @@ func (v *view) inherit(n *node) error {
 		return v.withhold(n)
 	}
 
-	host, ok := v.call.Host.(linkOwner)
 	i := slices.IndexFunc(v.from, v.scope.givens.exists)
-	if !ok || i < 0 {
+	if i < 0 {
 		return nil
 	}
 	source := v.scope.givens.attrs[v.from[i]]
-	err := host.Lchown(n.path(), source.UID, source.GID)
+	err := v.call.Host.Lchown(n.path(), source.UID, source.GID)
 	if errors.Is(err, fs.ErrPermission) { // only root can give it away
 		return nil
 	}

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
-	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
 func TestFoldersHaveTheirPathsAsOnAMachine(t *testing.T) {
@@ -61,7 +61,7 @@ func TestSentModuleInTheCurrentFolderIsNotRead(t *testing.T) {
 }
 
 // sourcelessHost gives results no permissions, so their sources may be gone.
-type sourcelessHost struct{ *waketest.Host }
+type sourcelessHost struct{ *testhost.Host }
 
 func (sourcelessHost) RestrictResult(string, []string) error { return nil }
 
@@ -82,7 +82,7 @@ func TestDiscardedInput(t *testing.T) {
 		"wc /in/a >>/out/all; rm /in/a":                              kept,
 	} {
 		w := newWorld(t, map[string]string{"/in/a": "text"}, dir)
-		w.call.Host = sourcelessHost{w.Host}
+		w.call.Host = sourcelessHost{testhost.Of(w.Host)}
 		spec := w.commandLine(`at "~/" "/home/ada"`, "set +e; "+script+"; true", "/in")
 		spec.Env, spec.NodePaths, spec.From, spec.Results = []string{"D=" + dir}, []string{dir}, []string{"/in/a"}, "/out"
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/wakefs/wakefs/triggers/build"
 	"github.com/wakefs/wakefs/triggers/examples"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
@@ -186,7 +187,7 @@ func (c *comparison) compare(t *testing.T, plain, function func(rounds int) meas
 func (c *comparison) call(t *testing.T, prog *script.Program, w *waketest.World, e wake.Event, result string) measurement {
 	budget := prog.Spec.Budget
 	budget.CPU, budget.Wall = time.Hour, time.Hour
-	out, err := c.pool.Invoke(t.Context(), prog, e, 1, budget, w.Host)
+	out, err := c.pool.Invoke(t.Context(), prog, e, 1, budget, testhost.Of(w.Host))
 	if err != nil || out.Failed() {
 		t.Fatalf("%+v, %v", out, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch"
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/run/host"
 )
 
@@ -53,8 +54,8 @@ func groupsOf(t fs.Trigger) string { return fmt.Sprint(t.Owner.GID, t.Owner.Grou
 
 func TestGroupsOfAccount(t *testing.T) {
 	const f = Dir + "/f.go"
-	writableBy := func(tag acl.Tag, id uint32) func(world) {
-		return func(w world) {
+	writableBy := func(tag acl.Tag, id uint32) func(testcluster.World) {
+		return func(w testcluster.World) {
 			must(t, w.SetXattr(f, acl.Access, acl.FromMode(0o644).With(acl.Entry{Tag: tag, ID: id, Perm: 6}).Bytes()))
 		}
 	}
@@ -62,7 +63,7 @@ func TestGroupsOfAccount(t *testing.T) {
 		name     string
 		uid, gid uint32
 		mode     iofs.FileMode
-		more     func(world)
+		more     func(testcluster.World)
 		want     string
 	}{
 		{"her own group", ada, ada, 0o644, nil, "1001 [1001 50 51]"},
@@ -80,8 +81,8 @@ func TestGroupsOfAccount(t *testing.T) {
 		c := newCluster(t)
 		c.withAccount(staff, board)
 		d := c.idleDeployer()
-		c.asRoot(func(w world, _ *host.Host) {
-			w.script(f, tt.uid, tt.gid, tt.mode)
+		c.AsRoot(func(w testcluster.World, _ *host.Host) {
+			makeScript(w, f, tt.uid, tt.gid, tt.mode)
 			if tt.more != nil {
 				tt.more(w)
 			}
@@ -99,19 +100,19 @@ func TestGroupsOfAccount(t *testing.T) {
 func TestGroupsFollowTheAccount(t *testing.T) {
 	const f = Dir + "/f.go"
 	for name, tt := range map[string]struct {
-		then   func(w world)
+		then   func(w testcluster.World)
 		rejoin string
 	}{
-		"unchanged":      {func(world) {}, "50 [1001 50]"},
-		"a refused save": {func(w world) { must(t, w.WriteFile(f, []byte("no Go"))) }, "50 [1001 50]"},
-		"missing":        {func(w world) { must(t, w.Remove(f)) }, "1001 [1001]"},
+		"unchanged":      {func(testcluster.World) {}, "50 [1001 50]"},
+		"a refused save": {func(w testcluster.World) { must(t, w.WriteFile(f, []byte("no Go"))) }, "50 [1001 50]"},
+		"missing":        {func(w testcluster.World) { must(t, w.Remove(f)) }, "1001 [1001]"},
 	} {
 		c := newCluster(t)
 		account := c.withAccount(staff)
 		d := c.idleDeployer()
-		c.asRoot(func(w world, _ *host.Host) { w.script(f, ada, staff, 0o644) })
+		c.AsRoot(func(w testcluster.World, _ *host.Host) { makeScript(w, f, ada, staff, 0o644) })
 		first := c.scanned(d)
-		c.asRoot(func(w world, _ *host.Host) { tt.then(w) })
+		c.AsRoot(func(w testcluster.World, _ *host.Host) { tt.then(w) })
 		c.scanned(d)
 		for _, step := range []struct {
 			account []uint32

@@ -29,7 +29,7 @@ func TestCheckedVersionIsLoadedOnce(t *testing.T) {
 	must(t, refused)
 	must(t, err)
 	for i, src := range []string{quietScript, quietScript + "// not checked\n"} {
-		c.write(Dir+"/f.go", src)
+		c.Write(Dir+"/f.go", src)
 		c.settle(d)
 		if pool.loads != i+1 {
 			t.Errorf("%d versions were loaded %d times", i+1, pool.loads)

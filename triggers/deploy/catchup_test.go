@@ -26,19 +26,19 @@ func (m *pathCounter) Path(ctx context.Context, ino fs.Ino) (string, error) {
 func TestManyFunctionsCatchUp(t *testing.T) {
 	const functions = 20
 	c := newClusterWith(t, new(recordingPool))
-	own, err := c.home.OpenSession(t.Context(), "scripts") // the feed omits a session's own changes
+	own, err := c.Home.OpenSession(t.Context(), "scripts") // the feed omits a session's own changes
 	must(t, err)
 	counter := &pathCounter{Meta: own}
 	d := c.idleDeployer()
-	d.c = client.New(client.Options{Meta: counter, Stripes: c.o.Stripes, Clock: c.clock})
+	d.c = client.New(client.Options{Meta: counter, Stripes: c.o.Stripes, Clock: c.Clock})
 	_, d.recent.since, err = own.Changes(t.Context(), 0)
 	must(t, err)
 	for i := range functions {
-		c.write(fmt.Sprintf("%s/f%d/f%[2]d.go", Dir, i), quietScript)
+		c.Write(fmt.Sprintf("%s/f%d/f%[2]d.go", Dir, i), quietScript)
 	}
-	c.write("/in", "it arrives before the deployment")
+	c.Write("/in", "it arrives before the deployment")
 	c.settle(d)
-	c.meta = own // another session may not see the last commit in the queue yet
+	c.Meta = own // another session may not see the last commit in the queue yet
 	for i := range functions {
 		if paths, _ := c.waitingFor(fmt.Sprint("f", i)); !slices.Equal(paths, []string{"/in"}) {
 			t.Errorf("f%d has events for %q", i, paths)

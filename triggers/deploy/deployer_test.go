@@ -7,25 +7,26 @@ import (
 
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/run/host"
 )
 
 // settle scans as Run does while nothing changes, until no work is deferred.
 func (c *cluster) settle(d *Deployer) {
-	c.t.Helper()
+	c.T.Helper()
 	for range 2 {
-		done, err := d.scan(c.t.Context(), true)
-		must(c.t, err)
+		done, err := d.scan(c.T.Context(), true)
+		must(c.T, err)
 		if done {
 			return
 		}
 	}
-	c.t.Fatal("the deployer still defers work, although nothing has changed")
+	c.T.Fatal("the deployer still defers work, although nothing has changed")
 }
 
 // results returns the results in the log, oldest first.
 func (c *cluster) results() (list []string) {
-	entries, _ := c.out.Since(0, func(*funcapi.Entry) bool { return true })
+	entries, _ := c.Out.Since(0, func(*funcapi.Entry) bool { return true })
 	for _, e := range entries {
 		list = append(list, e.Result)
 	}
@@ -45,7 +46,7 @@ func TestCopiedFolderIsDeployedOnce(t *testing.T) {
 			}
 			for _, content := range []string{"", src} {
 				time.Sleep(debounce * 4 / 5)
-				c.write(Dir+"/team/stamp/"+name, content)
+				c.Write(Dir+"/team/stamp/"+name, content)
 			}
 		}
 		time.Sleep(2 * debounce)
@@ -59,23 +60,23 @@ func TestCopiedFolderIsDeployedOnce(t *testing.T) {
 // scan that follows sees half of it, and must not act on that.
 func TestChangeAtEndOfDebounce(t *testing.T) {
 	const script, backup = Dir + "/f.go", Dir + "/f.go~"
-	for name, begin := range map[string]func(world) error{
-		"an editor moves the script aside": func(w world) error { return w.Rename(script, backup) },
-		"half of the script is written": func(w world) error {
+	for name, begin := range map[string]func(testcluster.World) error{
+		"an editor moves the script aside": func(w testcluster.World) error { return w.Rename(script, backup) },
+		"half of the script is written": func(w testcluster.World) error {
 			return w.WriteFile(script, []byte(quietScript[:len(quietScript)/2]))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newClusterWith(t, new(recordingPool))
 			d := c.idleDeployer()
-			c.write(script, quietScript)
+			c.Write(script, quietScript)
 			c.settle(d)
-			c.write("/in", "an event that waits")
+			c.Write("/in", "an event that waits")
 
-			c.asRoot(func(w world, _ *host.Host) { must(t, begin(w)) })
+			c.AsRoot(func(w testcluster.World, _ *host.Host) { must(t, begin(w)) })
 			_, err := d.scan(t.Context(), true)
 			must(t, err)
-			c.write(script, quietScript+"// saved\n")
+			c.Write(script, quietScript+"// saved\n")
 			c.settle(d)
 
 			if got := c.results(); !slices.Equal(got, []string{"deployed", "deployed"}) {
@@ -93,20 +94,20 @@ func TestHalfCopyDoesNotGoLive(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
 		defer c.deployer()()
-		c.write(Dir+"/f.go", configurableScript)
+		c.Write(Dir+"/f.go", configurableScript)
 		time.Sleep(time.Second)
 
-		w := c.open(Dir + "/f.params").add("In: /m")
+		w := c.Open(Dir + "/f.params").Add("In: /m")
 		time.Sleep(copyPause / 2)
 		c.wantRule("f", "/default/*", "")
-		w.add("ine")
+		w.Add("ine")
 		time.Sleep(2 * copyPause)
 		c.wantRule("f", "/default/*", `f.params" is closed`)
-		w.close()
+		w.Close()
 		time.Sleep(time.Second)
 		c.wantRule("f", "/mine/*", "")
 
-		c.open(Dir + "/f.params").add("/ha").kill()
+		c.Open(Dir + "/f.params").Add("/ha").Kill()
 		time.Sleep(2 * copyPause)
 		c.wantRule("f", "/mine/*", "cp was killed")
 	})

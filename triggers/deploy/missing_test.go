@@ -10,42 +10,43 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch"
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
 func (c *cluster) remove(paths ...string) {
-	c.t.Helper()
+	c.T.Helper()
 	for _, p := range paths {
-		c.change(func(w world) error { return w.Remove(p) })
+		c.change(func(w testcluster.World) error { return w.Remove(p) })
 	}
 }
 
 func (c *cluster) move(from, to string) {
-	c.t.Helper()
-	c.change(func(w world) error { return w.Rename(from, to) })
+	c.T.Helper()
+	c.change(func(w testcluster.World) error { return w.Rename(from, to) })
 }
 
 func (c *cluster) wantWaiting(name string, want ...string) {
-	c.t.Helper()
+	c.T.Helper()
 	paths, _ := c.waitingFor(name)
 	if !slices.Equal(paths, want) {
-		c.t.Fatalf("waiting for %s: %q, want %q", name, paths, want)
+		c.T.Fatalf("waiting for %s: %q, want %q", name, paths, want)
 	}
 }
 
 // Each step has a new deployer, as after a restart or an election.
 func TestMissingFunctionKeepsEverything(t *testing.T) {
 	c, _ := configured(t)
-	c.do(&fs.SetTrigger{Name: "f", Disabled: true})
-	c.write("/mine/before", "x")
+	c.Do(&fs.SetTrigger{Name: "f", Disabled: true})
+	c.Write("/mine/before", "x")
 	c.remove(Dir+"/f.go", Dir+"/f.params")
 	c.settle(c.idleDeployer())
-	c.write("/mine/meanwhile", "x")
-	c.write(Dir+"/f.go", configurableScript+"// edited\n")
+	c.Write("/mine/meanwhile", "x")
+	c.Write(Dir+"/f.go", configurableScript+"// edited\n")
 	c.settle(c.idleDeployer())
 	c.wantRule("f", "/mine/*", "f.params is missing")
-	c.write(Dir+"/f.params", "In: /mine\n")
+	c.Write(Dir+"/f.params", "In: /mine\n")
 	c.settle(c.idleDeployer())
 
 	c.wantRule("f", "/mine/*", "")
@@ -61,13 +62,13 @@ func TestMissingFunctionDoesNotExpire(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
 		defer c.deployer()()
-		c.write(Dir+"/f.go", quietScript)
+		c.Write(Dir+"/f.go", quietScript)
 		time.Sleep(time.Second)
 		c.remove(Dir + "/f.go")
 		time.Sleep(time.Second)
-		c.write("/in", "x")
+		c.Write("/in", "x")
 		time.Sleep(25 * time.Hour)
-		c.write(Dir+"/other.go", quietScript) // causes a scan
+		c.Write(Dir+"/other.go", quietScript) // causes a scan
 		time.Sleep(time.Second)
 
 		c.wantWaiting("f", "/in")
@@ -85,17 +86,17 @@ func TestMissingFunctionRunsOnlyWithItsScript(t *testing.T) {
 		c.save(d, "f", 0)
 		c.remove(Dir + "/f.go")
 		c.settle(d)
-		c.write("/in", "x")
+		c.Write("/in", "x")
 		c.run()
-		defer c.stop()
+		defer c.Stop()
 		for _, text := range []string{"", "<<<<<<< HEAD"} {
-			c.write(Dir+"/f.go", text)
+			c.Write(Dir+"/f.go", text)
 			c.settle(d)
 			time.Sleep(5 * time.Second)
 			c.wantWaiting("f", "/in")
 		}
 		c.save(d, "f", 0)
-		c.until("the event is handled", c.ended("f", 1))
+		c.Until("the event is handled", c.Ended("f", 1))
 	})
 }
 
@@ -104,7 +105,7 @@ func TestMissingFunctionStaysItsOwners(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
 		d := c.idleDeployer()
 		c.save(d, "f", ada)
-		c.write("/in", "x")
+		c.Write("/in", "x")
 		before := c.registered()["f"]
 		c.remove(Dir + "/f.go")
 		c.settle(d)
@@ -123,9 +124,9 @@ func TestRollbackOutlastsAbsence(t *testing.T) {
 	c, d := configured(t)
 	spec, err := script.Parse("f", map[string]string{"f.go": configurableScript})
 	must(t, err)
-	back, err := Rollback(new(c.registered()["f"]), spec.Version, []byte(configurableScript), c.clock())
+	back, err := Rollback(new(c.registered()["f"]), spec.Version, []byte(configurableScript), c.Clock())
 	must(t, err)
-	c.do(&fs.PutTrigger{Trigger: back})
+	c.Do(&fs.PutTrigger{Trigger: back})
 	c.move(Dir, "/aside")
 	c.settle(d)
 	c.move("/aside", Dir)
@@ -137,11 +138,11 @@ func TestScriptRenamedWhileRefused(t *testing.T) {
 	c := newClusterWith(t, new(recordingPool))
 	d := c.idleDeployer()
 	c.save(d, "f", 0)
-	c.write("/in", "x")
+	c.Write("/in", "x")
 	c.move(Dir+"/f.go", Dir+"/g.go")
-	c.change(func(w world) error { return w.Chmod(Dir+"/g.go", 0o666) })
+	c.change(func(w testcluster.World) error { return w.Chmod(Dir+"/g.go", 0o666) })
 	c.settle(d)
-	c.change(func(w world) error { return w.Chmod(Dir+"/g.go", 0o644) })
+	c.change(func(w testcluster.World) error { return w.Chmod(Dir+"/g.go", 0o644) })
 	c.settle(d)
 	c.wantWaiting("g", "/in")
 	c.wantWaiting("", "/in")
@@ -151,8 +152,10 @@ func TestRenameGivesNoHiddenEventsAway(t *testing.T) {
 	c := newClusterWith(t, new(recordingPool))
 	d := c.idleDeployer()
 	c.save(d, "f", 0)
-	c.asRoot(func(w world, _ *host.Host) { w.homes() })
-	c.change(func(w world) error { return errors.Join(w.MkdirAll(Dir+"/ada"), w.Chown(Dir+"/ada", ada, ada)) })
+	c.AsRoot(func(w testcluster.World, _ *host.Host) { w.Homes() })
+	c.change(func(w testcluster.World) error {
+		return errors.Join(w.MkdirAll(Dir+"/ada"), w.Chown(Dir+"/ada", ada, ada))
+	})
 	c.move(Dir+"/f.go", Dir+"/ada/f.go")
 	c.settle(d)
 	c.wantWaiting("ada.f", "/ada/own")

@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/watch"
@@ -29,23 +30,23 @@ var discard = slog.New(slog.DiscardHandler)
 
 // save saves a script as the given user and runs a scan.
 func (c *cluster) save(d *Deployer, name string, uid uint32) {
-	c.t.Helper()
-	c.asRoot(func(w world, _ *host.Host) {
+	c.T.Helper()
+	c.AsRoot(func(w testcluster.World, _ *host.Host) {
 		file := Dir + "/" + name + ".go"
-		must(c.t, errors.Join(w.WriteFile(file, []byte(quietScript)), w.Chown(file, uid, uid)))
+		must(c.T, errors.Join(w.WriteFile(file, []byte(quietScript)), w.Chown(file, uid, uid)))
 	})
 	c.settle(d)
 }
 
 // idleDeployer returns a Deployer that scans only when save is called.
 func (c *cluster) idleDeployer() *Deployer {
-	return NewDeployer(c.files, c.o.Pool, c.view(), c.out, c.clock, discard)
+	return NewDeployer(c.Files, c.o.Pool, c.view(), c.Out, c.Clock, discard)
 }
 
 func (c *cluster) waitingFor(name string) (paths []string, ids []fs.InvocationID) {
-	c.t.Helper()
-	list, err := c.meta.Waiting(c.t.Context(), name, 0, 100, false)
-	must(c.t, err)
+	c.T.Helper()
+	list, err := c.Meta.Waiting(c.T.Context(), name, 0, 100, false)
+	must(c.T, err)
 	for _, inv := range list {
 		paths, ids = append(paths, inv.Event.Path), append(ids, inv.ID)
 	}
@@ -56,13 +57,13 @@ func TestEachOwnerReadsOwnLog(t *testing.T) {
 	// The entries of both owners may be written at once, or one by one.
 	for _, together := range []bool{true, false} {
 		c := newCluster(t)
-		c.asRoot(func(w world, _ *host.Host) { must(t, w.MkdirAll(Dir)) })
-		j, at := calllog.NewJournal(c.files, fs.Cred{}, c.out, discard), uint64(0)
+		c.AsRoot(func(w testcluster.World, _ *host.Host) { must(t, w.MkdirAll(Dir)) })
+		j, at := calllog.NewJournal(c.Files, fs.Cred{}, c.Out, discard), uint64(0)
 		for i, uid := range []uint32{ada, 0, bob} {
 			f := &fs.Trigger{Name: "f", Owner: fs.Cred{UID: uid, GID: uid}}
-			e := run.EntryOf([]fs.Invocation{{ID: 1, Trigger: "f"}}, f, c.clock())
+			e := run.EntryOf([]fs.Invocation{{ID: 1, Trigger: "f"}}, f, c.Clock())
 			e.Output = fmt.Sprintf("printed by %d.", uid)
-			must(t, errors.Join(c.out.Add(e), c.out.Add(funcapi.Entry{Trigger: "f", Result: "removed"})))
+			must(t, errors.Join(c.Out.Add(e), c.Out.Add(funcapi.Entry{Trigger: "f", Result: "removed"})))
 			if !together || i == 2 {
 				var err error
 				at, err = calllog.WriteJournal(t.Context(), j, at)
@@ -70,7 +71,7 @@ func TestEachOwnerReadsOwnLog(t *testing.T) {
 			}
 		}
 		for _, uid := range []uint32{ada, bob} {
-			w, _ := c.worldOf(fs.Cred{UID: uid, GID: uid})
+			w, _ := c.WorldOf(fs.Cred{UID: uid, GID: uid})
 			files, err := w.Glob(calllog.LogDir + "/f/*")
 			must(t, err)
 			read := ""
@@ -92,7 +93,7 @@ func TestNewOwnerInheritsNoHiddenEvents(t *testing.T) {
 	c := newCluster(t)
 	d := c.idleDeployer()
 	c.save(d, "f", 0)
-	c.asRoot(func(w world, _ *host.Host) { w.homes() })
+	c.AsRoot(func(w testcluster.World, _ *host.Host) { w.Homes() })
 	if paths, _ := c.waitingFor("f"); len(paths) != 2 {
 		t.Fatalf("waiting for root: %q", paths)
 	}
@@ -105,29 +106,29 @@ func TestNewOwnerInheritsNoHiddenEvents(t *testing.T) {
 func TestUsersFunctionIsRestricted(t *testing.T) {
 	c := newCluster(t)
 	d := c.idleDeployer()
-	c.asRoot(func(w world, _ *host.Host) { w.homes() })
+	c.AsRoot(func(w testcluster.World, _ *host.Host) { w.Homes() })
 	check := func(when string) {
 		t.Helper()
-		c.write("/private/key", when)
-		c.write("/ada/own", when)
+		c.Write("/private/key", when)
+		c.Write("/ada/own", when)
 		paths, ids := c.waitingFor("f")
 		if !slices.Equal(slices.Compact(paths), []string{"/ada/own"}) {
 			t.Errorf("%s: waiting: %q", when, paths)
 		}
-		c.do(&fs.Requeue{IDs: ids, Drop: true})
+		c.Do(&fs.Requeue{IDs: ids, Drop: true})
 	}
 	c.save(d, "f", ada)
 	check("saved")
 
-	list, err := c.meta.Triggers(t.Context())
+	list, err := c.Meta.Triggers(t.Context())
 	must(t, err)
-	f, err := Rollback(&list[0], list[0].Version, []byte(quietScript), c.clock())
+	f, err := Rollback(&list[0], list[0].Version, []byte(quietScript), c.Clock())
 	must(t, err)
-	c.do(&fs.PutTrigger{Trigger: f})
+	c.Do(&fs.PutTrigger{Trigger: f})
 	check("rolled back")
 
 	f.On[0].Events &^= fs.EventRestricted
-	c.do(&fs.PutTrigger{Trigger: f})
+	c.Do(&fs.PutTrigger{Trigger: f})
 	c.settle(d)
 	check("registered by an earlier release")
 }
@@ -137,7 +138,7 @@ func TestWatchDropsOnlyItsOwnEvents(t *testing.T) {
 	d := c.idleDeployer()
 	c.save(d, "f", 0)
 	c.save(d, "watch:script", 0)
-	watches, err := watch.NewWatches(t.Context(), c.meta, func(fs.Ino) bool { return false }, c.clock)
+	watches, err := watch.NewWatches(t.Context(), c.Meta, func(fs.Ino) bool { return false }, c.Clock)
 	must(t, err)
 	ask := func(name string, done []fs.InvocationID) {
 		t.Helper()
@@ -148,7 +149,7 @@ func TestWatchDropsOnlyItsOwnEvents(t *testing.T) {
 	}
 	ask("mine", nil)
 	ask("other", nil)
-	c.write("/file", "x")
+	c.Write("/file", "x")
 	_, all := c.waitingFor("")
 	ask("mine", append(all, 1<<40))
 	if _, err := watches.Next(t.Context(), funcapi.WatchRequest{Name: "script", Forget: true}); fs.KindOf(err) != fs.KindExists {
@@ -166,20 +167,20 @@ func TestWatchDropsOnlyItsOwnEvents(t *testing.T) {
 
 func TestPublisherWritesThroughNoLink(t *testing.T) {
 	c := newCluster(t)
-	c.asRoot(func(w world, _ *host.Host) {
-		w.homes()
-		w.symlink("/private/key", Dir+"/soft.go", ada)
-		w.symlink("/private", Dir+"/folder", ada)
+	c.AsRoot(func(w testcluster.World, _ *host.Host) {
+		w.Homes()
+		w.SymlinkOf("/private/key", Dir+"/soft.go", ada)
+		w.SymlinkOf("/private", Dir+"/folder", ada)
 		must(t, w.Link("/private/key", Dir+"/hard.go"))
 	})
-	p, err := NewPublisher(c.files, t.TempDir(), fs.Cred{}, discard)
+	p, err := NewPublisher(c.Files, t.TempDir(), fs.Cred{}, discard)
 	must(t, err)
 	must(t, p.publish(t.Context(), "soft.go", []byte(quietScript)))
 	must(t, p.publish(t.Context(), "hard.go", []byte(quietScript)))
 	if err := p.publish(t.Context(), "folder/key", []byte(quietScript)); fs.KindOf(err) != fs.KindAccess {
 		t.Errorf("publishing into a linked folder: %v", err)
 	}
-	if w, _ := c.worldOf(fs.Cred{}); w.describe("/private/key") != "0:0 600 /private/key" {
-		t.Errorf("root's file is %s", w.describe("/private/key"))
+	if w, _ := c.WorldOf(fs.Cred{}); w.Describe("/private/key") != "0:0 600 /private/key" {
+		t.Errorf("root's file is %s", w.Describe("/private/key"))
 	}
 }

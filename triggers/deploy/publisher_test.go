@@ -27,11 +27,11 @@ func TestPublisherOutwaitsEditor(t *testing.T) {
 	script := filepath.Join(t.TempDir(), "f.go")
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
-		p, err := NewPublisher(c.files, filepath.Dir(script), fs.Cred{}, discard)
+		p, err := NewPublisher(c.Files, filepath.Dir(script), fs.Cred{}, discard)
 		must(t, err)
 		publishes := func() bool {
 			must(t, p.sync(t.Context(), w))
-			_, err := c.files.Resolve(t.Context(), Dir+"/f.go", false)
+			_, err := c.Files.Resolve(t.Context(), Dir+"/f.go", false)
 			must(t, registry.IgnoreGone(err))
 			return err == nil
 		}
@@ -73,9 +73,9 @@ func TestFunctionIsPublishedInOneStep(t *testing.T) {
 	defer w.Close()
 	c, host := newClusterWith(t, new(recordingPool)), t.TempDir()
 	d := c.idleDeployer()
-	c.write(Dir+"/README", "")
-	m := observed{c.meta, func() { c.settle(d) }}
-	p, err := NewPublisher(client.New(client.Options{Meta: m, Stripes: c.files.Stripes(), Clock: c.clock}), host, fs.Cred{}, discard)
+	c.Write(Dir+"/README", "")
+	m := observed{c.Meta, func() { c.settle(d) }}
+	p, err := NewPublisher(client.New(client.Options{Meta: m, Stripes: c.Files.Stripes(), Clock: c.Clock}), host, fs.Cred{}, discard)
 	must(t, err)
 	for _, version := range []string{"old", "new"} {
 		must(t, errors.Join(os.RemoveAll(host+"/f"), os.Mkdir(host+"/f", 0o755)))
@@ -99,12 +99,12 @@ func TestPublisherWithoutInotify(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
 		dir := t.TempDir()
-		p, err := NewPublisher(c.files, dir, fs.Cred{}, discard)
+		p, err := NewPublisher(c.Files, dir, fs.Cred{}, discard)
 		must(t, err)
 		save := func(name, text string) { must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644)) }
 		expect := func(name string, mode uint32) {
 			t.Helper()
-			if a, err := c.files.Resolve(t.Context(), Dir+"/"+name, false); err != nil || a.Mode&0o777 != mode {
+			if a, err := c.Files.Resolve(t.Context(), Dir+"/"+name, false); err != nil || a.Mode&0o777 != mode {
 				t.Errorf("%s has mode %o, want %o; %v", name, a.Mode, mode, err)
 			}
 		}

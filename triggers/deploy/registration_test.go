@@ -27,18 +27,18 @@ func TestCommandsOutlastSlowDeployment(t *testing.T) {
 	c.save(d, "f", 0)
 
 	pool.meanwhile = func() { must(t, d.SetDisabled(t.Context(), "f", true)) }
-	c.write(Dir+"/f.go", quietScript+"// second\n")
+	c.Write(Dir+"/f.go", quietScript+"// second\n")
 	c.settle(d)
 	if !c.registered()["f"].Disabled {
 		t.Error("the deployment has enabled the function")
 	}
 
 	pool.meanwhile = func() {
-		ops, err := Removal(t.Context(), c.files, Dir+"/f.go")
+		ops, err := Removal(t.Context(), c.Files, Dir+"/f.go")
 		must(t, err)
-		must(t, d.Unregister(t.Context(), c.meta, "f", &fs.Tx{Time: c.clock(), Ops: ops}))
+		must(t, d.Unregister(t.Context(), c.Meta, "f", &fs.Tx{Time: c.Clock(), Ops: ops}))
 	}
-	c.write(Dir+"/f.go", quietScript+"// third\n")
+	c.Write(Dir+"/f.go", quietScript+"// third\n")
 	_, err := d.scan(t.Context(), false)
 	must(t, err)
 	if left := c.registered(); len(left) != 0 {

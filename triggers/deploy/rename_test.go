@@ -9,12 +9,13 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/dispatch"
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
 func (c *cluster) renameWithValues(from, to string) {
-	c.t.Helper()
-	c.change(func(w world) error {
+	c.T.Helper()
+	c.change(func(w testcluster.World) error {
 		return errors.Join(w.Rename(Dir+"/"+from+".go", Dir+"/"+to+".go"), w.Rename(Dir+"/"+from+".params", Dir+"/"+to+".params"))
 	})
 }
@@ -23,9 +24,9 @@ func (c *cluster) renameWithValues(from, to string) {
 func TestRenameKeepsVersions(t *testing.T) {
 	c, _ := configured(t)
 	saved, _ := c.versions("f")
-	back, err := Rollback(new(c.registered()["f"]), saved[1], []byte(configurableScript), c.clock())
+	back, err := Rollback(new(c.registered()["f"]), saved[1], []byte(configurableScript), c.Clock())
 	must(t, err)
-	c.do(&fs.PutTrigger{Trigger: back})
+	c.Do(&fs.PutTrigger{Trigger: back})
 
 	for _, names := range [][2]string{{"f", "g"}, {"g", "h"}, {"h", "f"}} {
 		name := names[1]
@@ -44,7 +45,7 @@ func TestRenameKeepsVersions(t *testing.T) {
 		}
 	}
 
-	c.write(Dir+"/f.params", "In: /later\n")
+	c.Write(Dir+"/f.params", "In: /later\n")
 	c.renameWithValues("f", "g")
 	c.settle(c.idleDeployer())
 	c.wantRule("g", "/later/*", "")
@@ -56,11 +57,11 @@ var statefulScript = "//wake:every 24h\n" + strings.Replace(quietScript, "/**", 
 func TestRenameKeepsStateAndInterval(t *testing.T) {
 	c := newClusterWith(t, new(recordingPool))
 	d := c.idleDeployer()
-	c.write(Dir+"/f.go", statefulScript)
+	c.Write(Dir+"/f.go", statefulScript)
 	c.settle(d)
 	began := c.registered()["f"].Deployed
-	c.write("/state/f/count", "7")
-	c.write("/state/g/count", "of another")
+	c.Write("/state/f/count", "7")
+	c.Write("/state/g/count", "of another")
 
 	c.move(Dir+"/f.go", Dir+"/g.go")
 	c.settle(d)
@@ -73,7 +74,7 @@ func TestRenameKeepsStateAndInterval(t *testing.T) {
 	c.remove("/state/g/count")
 	c.move(Dir+"/f.go", Dir+"/g.go")
 	c.settle(d)
-	c.change(func(w world) error {
+	c.change(func(w testcluster.World) error {
 		if count, err := w.ReadText("/state/g/count"); count != "7" || w.Exists("/state/f") {
 			t.Errorf("its state has %q: %v", count, err)
 		}
@@ -90,14 +91,14 @@ func TestInterruptedRenameIsFinished(t *testing.T) {
 	for _, last := range []string{"g", "a", "z"} {
 		c := newClusterWith(t, new(recordingPool))
 		c.save(c.idleDeployer(), "f", 0)
-		c.write("/first", "x")
+		c.Write("/first", "x")
 
 		ended, heir := c.registered()["f"], c.registered()["f"]
 		ended.On = nil
 		heir.Name, heir.Version = "g", script.VersionOf(map[string]string{"g.go": quietScript})
 		c.move(Dir+"/f.go", Dir+"/g.go")
-		c.do(&fs.PutTrigger{Trigger: heir, Source: []byte(quietScript)}, &fs.PutTrigger{Trigger: ended})
-		c.write("/second", "x")
+		c.Do(&fs.PutTrigger{Trigger: heir, Source: []byte(quietScript)}, &fs.PutTrigger{Trigger: ended})
+		c.Write("/second", "x")
 		if dispatch.RuleOf(new(c.registered()["f"])).Concurrency != 0 {
 			t.Error("the former name may run, and drop its events")
 		}

@@ -33,24 +33,24 @@ func TestRenameKeepsTheNewestEventLast(t *testing.T) {
 		if strings.HasPrefix(how, "settling") {
 			source = "//wake:settle 1h\n" + source
 		}
-		c.write(Dir+"/f.go", source)
+		c.Write(Dir+"/f.go", source)
 		c.settle(c.idleDeployer())
-		c.write("/a", "1")
+		c.Write("/a", "1")
 
 		ended, heir := c.registered()["f"], c.registered()["f"]
 		ended.On = nil
 		heir.Name, heir.Version = "g", script.VersionOf(map[string]string{"g.go": source})
-		c.do(&fs.PutTrigger{Trigger: heir, Source: []byte(source)}, &fs.PutTrigger{Trigger: ended})
+		c.Do(&fs.PutTrigger{Trigger: heir, Source: []byte(source)}, &fs.PutTrigger{Trigger: ended})
 
-		sendAgain := sync.OnceFunc(func() { c.write("/a", "22") })
+		sendAgain := sync.OnceFunc(func() { c.Write("/a", "22") })
 		if strings.HasSuffix(how, "before the move") {
 			sendAgain()
 		}
 		d := c.idleDeployer()
-		d.c = client.New(client.Options{Meta: beforeMoves{c.meta, sendAgain}, Stripes: c.files.Stripes(), Clock: c.clock})
+		d.c = client.New(client.Options{Meta: beforeMoves{c.Meta, sendAgain}, Stripes: c.Files.Stripes(), Clock: c.Clock})
 		must(t, d.moveEvents(t.Context(), &ended, "g"))
 
-		list, err := c.meta.Waiting(t.Context(), "g", 0, 10, false)
+		list, err := c.Meta.Waiting(t.Context(), "g", 0, 10, false)
 		if err != nil || len(list) == 0 || list[len(list)-1].Event.Size != 2 {
 			t.Errorf("%s: the queue is %+v, %v", how, list, err)
 		}

@@ -11,23 +11,24 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-func (w world) script(name string, uid, gid uint32, mode iofs.FileMode) {
-	w.t.Helper()
-	must(w.t, errors.Join(w.WriteFile(name, []byte(quietScript)), w.Chown(name, uid, gid), w.Chmod(name, mode)))
+func makeScript(w testcluster.World, name string, uid, gid uint32, mode iofs.FileMode) {
+	w.T.Helper()
+	must(w.T, errors.Join(w.WriteFile(name, []byte(quietScript)), w.Chown(name, uid, gid), w.Chmod(name, mode)))
 }
 
 // scanned runs a scan, and returns the only function.
 func (c *cluster) scanned(d *Deployer) fs.Trigger {
-	c.t.Helper()
+	c.T.Helper()
 	c.settle(d)
-	list, err := c.meta.Triggers(c.t.Context())
-	must(c.t, err)
+	list, err := c.Meta.Triggers(c.T.Context())
+	must(c.T, err)
 	if len(list) != 1 {
-		c.t.Fatalf("the functions: %+v", list)
+		c.T.Fatalf("the functions: %+v", list)
 	}
 	return list[0]
 }
@@ -45,7 +46,7 @@ func TestWhoseRights(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
 		folder, file node
-		more         func(w world)
+		more         func(w testcluster.World)
 		want         string // uid:gid, or a part of the refusal
 	}{
 		{"root's", roots, node{0, 0, 0o664}, nil, "0:0"},
@@ -57,37 +58,37 @@ func TestWhoseRights(t *testing.T) {
 		{"in another user's folder", adas, node{bob, bob, 0o644}, nil, "user 1001 owns /triggers/a"},
 		{"in a team's folder", node{0, staff, team}, node{bob, staff, 0o644}, nil, "1002:50"},
 		{"in an open setgid folder", node{0, staff, open}, node{bob, staff, 0o644}, nil, "1002:65534"},
-		{"in a setgid folder that an ACL opens", node{0, staff, team}, node{bob, staff, 0o644}, func(w world) {
-			must(t, w.SetXattr(folder, acl.Access, aclOf(7, 7, 7, 5)))
+		{"in a setgid folder that an ACL opens", node{0, staff, team}, node{bob, staff, 0o644}, func(w testcluster.World) {
+			must(t, w.SetXattr(folder, acl.Access, testcluster.ACLOf(7, 7, 7, 5)))
 		}, "1002:65534"},
 		{"world-writable", roots, node{ada, ada, 0o666}, nil, "every user may write"},
 		{"root's, that a group may write", roots, node{0, staff, 0o664}, nil, "group 50 may write"},
-		{"root's, that an ACL opens", roots, node{0, 0, 0o644}, func(w world) {
-			must(t, w.SetXattr(f, acl.Access, aclOf(6, 4, 6, 4)))
+		{"root's, that an ACL opens", roots, node{0, 0, 0o644}, func(w testcluster.World) {
+			must(t, w.SetXattr(f, acl.Access, testcluster.ACLOf(6, 4, 6, 4)))
 		}, "user 1002 may write"},
-		{"root's, with a masked ACL", roots, node{0, 0, 0o644}, func(w world) {
-			must(t, w.SetXattr(f, acl.Access, aclOf(6, 4, 4, 4)))
+		{"root's, with a masked ACL", roots, node{0, 0, 0o644}, func(w testcluster.World) {
+			must(t, w.SetXattr(f, acl.Access, testcluster.ACLOf(6, 4, 4, 4)))
 		}, "0:0"},
-		{"below two users' folders", adas, node{0, 0, 0o644}, func(w world) {
+		{"below two users' folders", adas, node{0, 0, 0o644}, func(w testcluster.World) {
 			must(t, w.Chown(Dir, bob, bob))
 		}, "could have put it there"},
-		{"a part of a user's function is private", roots, node{0, 0, 0o600}, func(w world) {
-			w.script(folder+"/a.go", ada, ada, 0o644)
+		{"a part of a user's function is private", roots, node{0, 0, 0o600}, func(w testcluster.World) {
+			makeScript(w, folder+"/a.go", ada, ada, 0o644)
 		}, "may not read /triggers/a/f.go"},
-		{"behind a user's link", roots, node{0, 0, 0o644}, func(w world) {
+		{"behind a user's link", roots, node{0, 0, 0o644}, func(w testcluster.World) {
 			must(t, w.Rename(Dir, "/code"))
-			w.symlink("/code", "/current", 0)
-			w.symlink("/current", Dir, 0)
-			must(t, errors.Join(w.lchown("/current", ada, ada), w.Chown("/code", ada, ada)))
+			w.SymlinkOf("/code", "/current", 0)
+			w.SymlinkOf("/current", Dir, 0)
+			must(t, errors.Join(w.Lchown("/current", ada, ada), w.Chown("/code", ada, ada)))
 		}, "1001:1001"},
 	} {
-		c.asRoot(func(w world, _ *host.Host) { must(t, w.RemoveAll(Dir)) })
+		c.AsRoot(func(w testcluster.World, _ *host.Host) { must(t, w.RemoveAll(Dir)) })
 		for name := range c.registered() {
-			c.do(&fs.DropTrigger{Name: name})
+			c.Do(&fs.DropTrigger{Name: name})
 		}
-		c.asRoot(func(w world, _ *host.Host) {
-			w.folder(folder, tt.folder.uid, tt.folder.gid, tt.folder.mode)
-			w.script(f, tt.file.uid, tt.file.gid, tt.file.mode)
+		c.AsRoot(func(w testcluster.World, _ *host.Host) {
+			w.MakeFolder(folder, tt.folder.uid, tt.folder.gid, tt.folder.mode)
+			makeScript(w, f, tt.file.uid, tt.file.gid, tt.file.mode)
 			if tt.more != nil {
 				tt.more(w)
 			}
@@ -103,9 +104,9 @@ func TestWhoseRights(t *testing.T) {
 func TestRightsFollowTheFolder(t *testing.T) {
 	c := newCluster(t)
 	d := c.idleDeployer()
-	c.asRoot(func(w world, _ *host.Host) { w.script(Dir+"/a/f.go", 0, 0, 0o644) })
+	c.AsRoot(func(w testcluster.World, _ *host.Host) { makeScript(w, Dir+"/a/f.go", 0, 0, 0o644) })
 	for _, uid := range []uint32{0, ada, 0} {
-		c.asRoot(func(w world, _ *host.Host) { must(t, w.Chown(Dir+"/a", uid, uid)) })
+		c.AsRoot(func(w testcluster.World, _ *host.Host) { must(t, w.Chown(Dir+"/a", uid, uid)) })
 		if got := c.scanned(d); got.Owner.UID != uid || len(d.RightsChanges()) > 0 {
 			t.Errorf("in a folder of user %d it runs as %d; changes: %v", uid, got.Owner.UID, d.RightsChanges())
 		}
@@ -116,17 +117,17 @@ func TestRightsFollowTheFolder(t *testing.T) {
 func TestRightsAfterUpgrade(t *testing.T) {
 	c := newCluster(t)
 	const f = Dir + "/ada/f.go"
-	c.asRoot(func(w world, _ *host.Host) {
-		w.folder(Dir+"/ada", ada, ada, 0o755)
-		w.script(f, 0, 0, 0o644)
+	c.AsRoot(func(w testcluster.World, _ *host.Host) {
+		w.MakeFolder(Dir+"/ada", ada, ada, 0o755)
+		makeScript(w, f, 0, 0, 0o644)
 	})
 	prog, err := script.Compile("ada.f", map[string]string{"ada.f.go": quietScript})
 	must(t, err)
-	a, err := c.files.Resolve(t.Context(), f, true)
+	a, err := c.Files.Resolve(t.Context(), f, true)
 	must(t, err)
 	old := registry.Registration(prog)
 	old.Source = a.Ino
-	c.do(&fs.PutTrigger{Trigger: old, Source: []byte(quietScript)})
+	c.Do(&fs.PutTrigger{Trigger: old, Source: []byte(quietScript)})
 
 	d := c.idleDeployer()
 	for range 2 {
@@ -135,7 +136,7 @@ func TestRightsAfterUpgrade(t *testing.T) {
 			t.Fatalf("it runs as %d; changes: %v", got.Owner.UID, changes)
 		}
 	}
-	c.write(f, quietScript)
+	c.Write(f, quietScript)
 	if got := c.scanned(d); got.Owner.UID != ada || len(d.RightsChanges()) > 0 {
 		t.Errorf("after a save it runs as %d; changes: %v", got.Owner.UID, d.RightsChanges())
 	}
@@ -145,22 +146,22 @@ func TestRestoredScriptGoesLive(t *testing.T) {
 	c := newCluster(t)
 	d := c.idleDeployer()
 	const f = Dir + "/f.go"
-	c.write(f, quietScript)
+	c.Write(f, quietScript)
 	good := c.scanned(d)
-	c.write(f, quietScript+"// bad\n")
+	c.Write(f, quietScript+"// bad\n")
 	bad := c.scanned(d)
 
-	back, err := Rollback(&bad, good.Version, []byte(quietScript), c.clock())
+	back, err := Rollback(&bad, good.Version, []byte(quietScript), c.Clock())
 	must(t, err)
-	c.do(&fs.PutTrigger{Trigger: back})
-	c.asRoot(func(w world, _ *host.Host) { must(t, w.Chmod(f, 0o600)) })
+	c.Do(&fs.PutTrigger{Trigger: back})
+	c.AsRoot(func(w testcluster.World, _ *host.Host) { must(t, w.Chmod(f, 0o600)) })
 	if got := c.scanned(c.idleDeployer()); got.Version != good.Version {
 		t.Error("a restart has undone the rollback")
 	}
 
-	c.write(f, quietScript+"// worse\n")
+	c.Write(f, quietScript+"// worse\n")
 	c.scanned(d)
-	c.asRoot(func(w world, _ *host.Host) {
+	c.AsRoot(func(w testcluster.World, _ *host.Host) {
 		long := time.Unix(1e9, 0)
 		must(t, errors.Join(w.WriteFile(f, []byte(quietScript)), w.Chtimes(f, long, long)))
 	})

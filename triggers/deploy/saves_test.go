@@ -29,7 +29,7 @@ func (p slowLoader) Load(ctx context.Context, prog *script.Program) (worker.Outc
 func withSaves(t *testing.T, test func(t *testing.T, c *cluster)) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, slowLoader{new(recordingPool)})
-		c.keepAlive()
+		c.KeepAlive()
 		c.deployer()
 		c.run()
 		time.Sleep(time.Second)
@@ -39,11 +39,11 @@ func withSaves(t *testing.T, test func(t *testing.T, c *cluster)) {
 
 // wantHandled checks the paths of the calls so far, each with the number of its deployment.
 func (c *cluster) wantHandled(want ...string) {
-	c.t.Helper()
+	c.T.Helper()
 	time.Sleep(3 * time.Second)
 
 	var got, versions []string
-	entries, _ := c.out.Since(0, func(*funcapi.Entry) bool { return true })
+	entries, _ := c.Out.Since(0, func(*funcapi.Entry) bool { return true })
 	for _, e := range entries {
 		switch e.Result {
 		case funcapi.ResultDeployed:
@@ -54,7 +54,7 @@ func (c *cluster) wantHandled(want ...string) {
 	}
 	slices.Sort(got)
 	if !slices.Equal(got, want) {
-		c.t.Errorf("the calls are %q, want %q", got, want)
+		c.T.Errorf("the calls are %q, want %q", got, want)
 	}
 }
 
@@ -68,11 +68,11 @@ func TestFileFollowsSave(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withSaves(t, func(t *testing.T, c *cluster) {
-				c.write(Dir+tt.script, first)
+				c.Write(Dir+tt.script, first)
 				c.wantHandled()
 
-				c.write(Dir+tt.saved, tt.content)
-				c.write("/in/a", "x")
+				c.Write(Dir+tt.saved, tt.content)
+				c.Write("/in/a", "x")
 				c.wantHandled(tt.want)
 			})
 		})
@@ -82,18 +82,18 @@ func TestFileFollowsSave(t *testing.T) {
 // The clocks play no part: in virtual time, all of these changes happen at once.
 func TestSavedRulesApplyAtOnce(t *testing.T) {
 	withSaves(t, func(t *testing.T, c *cluster) {
-		c.write(Dir+"/f.go", "//wake:on ready /old/* /both/*\n"+handle)
+		c.Write(Dir+"/f.go", "//wake:on ready /old/* /both/*\n"+handle)
 		c.wantHandled()
 
-		c.write("/new/before", "x")
-		c.write(Dir+"/f.go", "//wake:on ready /both/* /new/*\n"+handle)
+		c.Write("/new/before", "x")
+		c.Write(Dir+"/f.go", "//wake:on ready /both/* /new/*\n"+handle)
 		for _, name := range []string{"/old/a", "/both/a", "/new/a"} {
-			c.write(name, "x")
+			c.Write(name, "x")
 		}
-		w := c.open("/new/open").add("x")
+		w := c.Open("/new/open").Add("x")
 		c.wantHandled("/both/a 2", "/new/a 2")
 
-		w.close()
+		w.Close()
 		c.wantHandled("/both/a 2", "/new/a 2", "/new/open 2")
 	})
 }
@@ -113,20 +113,20 @@ func TestNewLeaderCatchesUp(t *testing.T) {
 		t.Run(fmt.Sprint("registered: ", registered), func(t *testing.T) {
 			testkit.Simulate(t, func(t *testing.T) {
 				c := newClusterWith(t, new(recordingPool))
-				c.keepAlive()
-				c.write("/in/before", "x")
+				c.KeepAlive()
+				c.Write("/in/before", "x")
 				time.Sleep(time.Millisecond)
-				c.write(Dir+"/f.go", "//wake:on ready /in/**\n"+handle)
-				c.write("/in/d/a", "x")
+				c.Write(Dir+"/f.go", "//wake:on ready /in/**\n"+handle)
+				c.Write("/in/d/a", "x")
 
 				if registered {
 					old := c.idleDeployer()
-					old.c = client.New(client.Options{Meta: lostAfterRegistration{c.meta}, Stripes: c.o.Stripes, Clock: c.clock})
+					old.c = client.New(client.Options{Meta: lostAfterRegistration{c.Meta}, Stripes: c.o.Stripes, Clock: c.Clock})
 					if _, err := old.scan(t.Context(), true); fs.KindOf(err) != fs.KindUnavailable {
 						t.Fatalf("the scan of the old leader: %v", err)
 					}
 				}
-				c.write("/in/b", "x")
+				c.Write("/in/b", "x")
 
 				c.deployer()
 				c.run()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
@@ -62,44 +63,46 @@ func withRule(t *testing.T, rule string, play func(*scene) worker.Outcome, test 
 
 // wantCollected lets the calls run, and checks the words in /all, in any order.
 func (s *stage) wantCollected(want ...string) {
-	s.t.Helper()
+	s.T.Helper()
 	time.Sleep(20 * time.Second)
 
 	var all []byte
-	s.asRoot(func(w world, _ *host.Host) { all, _ = w.ReadFile("/all") })
+	s.AsRoot(func(w testcluster.World, _ *host.Host) { all, _ = w.ReadFile("/all") })
 	got := strings.Fields(string(all))
 	slices.Sort(got)
 	slices.Sort(want)
 	if !slices.Equal(got, want) {
 		results, last := s.results()
-		s.t.Errorf("the function has collected %q, want %q; the log: %s: %s", got, want, results, last.Error)
+		s.T.Errorf("the function has collected %q, want %q; the log: %s: %s", got, want, results, last.Error)
 	}
 }
 
 // wantReasons checks why the events wait.
 func (s *stage) wantReasons(want ...string) {
-	s.t.Helper()
+	s.T.Helper()
 	var got []string
 	for _, inv := range s.waiting() {
 		got = append(got, s.d.WaitsOf(&inv)[0].Text())
 	}
 	if !slices.Equal(got, want) {
-		s.t.Errorf("the events wait because %q, want %q", got, want)
+		s.T.Errorf("the events wait because %q, want %q", got, want)
 	}
 }
 
 // paused runs do while the function "f" is disabled.
 func (s *stage) paused(do func()) {
-	s.do(&fs.SetTrigger{Name: "f", Disabled: true})
-	must(s.t, s.d.Refresh(s.t.Context()))
+	s.Do(&fs.SetTrigger{Name: "f", Disabled: true})
+	must(s.T, s.d.Refresh(s.T.Context()))
 	do()
 	time.Sleep(time.Second)
-	s.do(&fs.SetTrigger{Name: "f"})
-	must(s.t, s.d.Refresh(s.t.Context()))
+	s.Do(&fs.SetTrigger{Name: "f"})
+	must(s.T, s.d.Refresh(s.T.Context()))
 }
 
 func (s *stage) move(from, to string) {
-	s.asRoot(func(w world, _ *host.Host) { must(s.t, errors.Join(w.MkdirAll(path.Dir(to)), w.Rename(from, to))) })
+	s.AsRoot(func(w testcluster.World, _ *host.Host) {
+		must(s.T, errors.Join(w.MkdirAll(path.Dir(to)), w.Rename(from, to)))
+	})
 }
 
 // However often a file has arrived, it runs once after its writer, and holds up no other.
@@ -109,17 +112,17 @@ func TestArrivalsWaitForWriters(t *testing.T) {
 	} {
 		t.Run(strings.ReplaceAll(rule, "/", ""), func(t *testing.T) {
 			withRule(t, rule, consumes, func(t *testing.T, s *stage) {
-				var w *writer
+				var w *testcluster.Writer
 				s.paused(func() {
-					s.open("/in/a").add("1").close()
-					s.write("/in/b", "b")
-					s.open("/in/a").add("2").close()
-					w = s.open("/in/a").add("3")
+					s.Open("/in/a").Add("1").Close()
+					s.Write("/in/b", "b")
+					s.Open("/in/a").Add("2").Close()
+					w = s.Open("/in/a").Add("3")
 				})
 				s.wantCollected("b")
 				s.wantReasons(`it waits until "/in/a" is closed`)
 
-				w.add("4").close()
+				w.Add("4").Close()
 				s.wantCollected("b", "1234")
 				s.wantStats("f", 2, 0, 0, 0)
 			})
@@ -130,11 +133,11 @@ func TestArrivalsWaitForWriters(t *testing.T) {
 // The close of a file that was open for longer than its quiet time begins that time anew.
 func TestCloseRestartsSettling(t *testing.T) {
 	withRule(t, "arrive /in/*\n//wake:settle 30s", copies, func(t *testing.T, s *stage) {
-		s.write("/in/a", "1")
-		w := s.open("/in/a")
+		s.Write("/in/a", "1")
+		w := s.Open("/in/a")
 		time.Sleep(time.Minute)
 
-		w.add("2").close()
+		w.Add("2").Close()
 		s.wantCollected()
 		s.wantReasons("it waits until the file has settled")
 		s.wantCollected("12")
@@ -149,12 +152,12 @@ func TestWriterComesAfterTheGate(t *testing.T) {
 		for _, event := range []string{"arrive", "ready"} {
 			t.Run(event+" "+name, func(t *testing.T) {
 				withRule(t, event+" /in/*", play, func(t *testing.T, s *stage) {
-					s.write("/in/a", "1")
+					s.Write("/in/a", "1")
 					time.Sleep(time.Second / 2)
-					w := s.open("/in/a").add("2")
+					w := s.Open("/in/a").Add("2")
 					s.wantCollected()
 
-					w.add("3").close()
+					w.Add("3").Close()
 					s.wantCollected("123")
 					s.wantStats("f", 1, 0, 0, 0)
 				})
@@ -172,15 +175,15 @@ func TestReadySparesGuards(t *testing.T) {
 		"removed":      {func(s *stage) { s.remove("/in/d/a") }, nil},
 		"moved":        {func(s *stage) { s.move("/in/d/a", "/in/d/b") }, []string{"1"}},
 		"folder moved": {func(s *stage) { s.move("/in/d", "/elsewhere") }, nil},
-		"written":      {func(s *stage) { s.open("/in/d/a").add("2").close() }, []string{"12"}},
-		"replaced":     {func(s *stage) { s.write("/new", "2"); s.move("/new", "/in/d/a") }, []string{"2"}},
+		"written":      {func(s *stage) { s.Open("/in/d/a").Add("2").Close() }, []string{"12"}},
+		"replaced":     {func(s *stage) { s.Write("/new", "2"); s.move("/new", "/in/d/a") }, []string{"2"}},
 		"chmod":        {func(s *stage) { s.chmod("/in/d/a", 0o600) }, []string{"1"}},
 	} {
 		for _, running := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", running: ", running), func(t *testing.T) {
 				withRule(t, "ready /in/**\n//wake:attempts 1", copies, func(t *testing.T, s *stage) {
 					s.paused(func() {
-						s.write("/in/d/a", "1")
+						s.Write("/in/d/a", "1")
 						if !running {
 							tt.change(s)
 						}
@@ -206,9 +209,9 @@ func TestOvertakenRetryIsDropped(t *testing.T) {
 		return copies(s)
 	}
 	withRule(t, "ready /in/*\n//wake:order none", play, func(t *testing.T, s *stage) {
-		s.write("/in/a", "1")
+		s.Write("/in/a", "1")
 		time.Sleep(time.Second)
-		s.open("/in/a").add("2").close()
+		s.Open("/in/a").Add("2").Close()
 		s.wantCollected("12")
 		s.wantStats("f", 1, 0, 0, 0)
 	})
@@ -218,10 +221,10 @@ func TestWithheldEventsUseNoRateLimit(t *testing.T) {
 	withRule(t, "ready /in/*\n//wake:limit calls=1/1h", copies, func(t *testing.T, s *stage) {
 		s.paused(func() {
 			for _, name := range []string{"gone", "open", "first", "second"} {
-				s.write("/in/"+name, name)
+				s.Write("/in/"+name, name)
 			}
 			s.remove("/in/gone")
-			s.open("/in/open")
+			s.Open("/in/open")
 		})
 		s.wantCollected("first")
 		s.wantReasons(`it waits until "/in/open" is closed`, "it waits for a rate limit")
@@ -229,15 +232,15 @@ func TestWithheldEventsUseNoRateLimit(t *testing.T) {
 }
 
 func (s *stage) letters() []fs.Invocation {
-	list, err := s.meta.DeadLetters(s.t.Context(), "", 0, 100)
-	must(s.t, err)
+	list, err := s.Meta.DeadLetters(s.T.Context(), "", 0, 100)
+	must(s.T, err)
 	return list
 }
 
 func TestUnfinishedFileIsHeld(t *testing.T) {
-	retry := func(s *stage) { s.do(&fs.Requeue{IDs: []fs.InvocationID{s.letters()[0].ID}}) }
+	retry := func(s *stage) { s.Do(&fs.Requeue{IDs: []fs.InvocationID{s.letters()[0].ID}}) }
 	unmark := func(s *stage) {
-		s.do(&fs.SetXattr{Ino: s.letters()[0].Event.Ino, Name: fs.UnfinishedXattr, Flags: fs.XattrRemove})
+		s.Do(&fs.SetXattr{Ino: s.letters()[0].Event.Ino, Name: fs.UnfinishedXattr, Flags: fs.XattrRemove})
 	}
 	for name, tt := range map[string]struct {
 		then func(s *stage)
@@ -246,16 +249,16 @@ func TestUnfinishedFileIsHeld(t *testing.T) {
 	}{
 		"left alone":   {func(*stage) {}, nil, 1},
 		"moved":        {func(s *stage) { s.move("/in/a", "/in/d/a") }, nil, 1},
-		"killed again": {func(s *stage) { s.open("/in/a").add("2").kill() }, nil, 1},
+		"killed again": {func(s *stage) { s.Open("/in/a").Add("2").Kill() }, nil, 1},
 		"deleted":      {func(s *stage) { s.remove("/in/a") }, nil, 0},
-		"resumed":      {func(s *stage) { s.open("/in/a").add("2").close() }, []string{"12"}, 0},
+		"resumed":      {func(s *stage) { s.Open("/in/a").Add("2").Close() }, []string{"12"}, 0},
 		"retried":      {retry, []string{"1"}, 0},
 		"unmarked":     {unmark, []string{"1"}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRule(t, "ready /in/**\n//wake:batch 10 1s", copies, func(t *testing.T, s *stage) {
-				s.open("/in/a").add("1").kill()
-				s.write("/in/b", "b")
+				s.Open("/in/a").Add("1").Kill()
+				s.Write("/in/b", "b")
 				s.wantCollected("b")
 				if list := s.letters(); len(list) != 1 || !strings.HasPrefix(list[0].Error, "unfinished: cp was killed; ") {
 					t.Fatalf("the dead letters are %+v", list)
@@ -273,7 +276,7 @@ func TestUnfinishedFileIsHeld(t *testing.T) {
 
 func TestArriveLogsUnfinishedFile(t *testing.T) {
 	withRule(t, "arrive /in/*", copies, func(t *testing.T, s *stage) {
-		s.open("/in/a").add("1").kill()
+		s.Open("/in/a").Add("1").Kill()
 		s.wantCollected("1")
 		if _, e := s.results(); e.Output != "wakefs: \"/in/a\" is unfinished: cp was killed\n" {
 			t.Errorf("the log has %q", e.Output)

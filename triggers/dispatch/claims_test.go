@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -20,7 +19,7 @@ func update(s *scene) worker.Outcome {
 	s.hostMu.Lock()
 	f, _, err := s.host.Open("/db", wake.OpenRead|wake.OpenWrite, 0)
 	if err == nil {
-		_ = f.(*host.File).Claim()
+		_ = s.host.Claim(f)
 		_, err = f.WriteAt([]byte("!"), int64(len(sqliteMagic)))
 		err = errors.Join(err, f.Close())
 	}
@@ -38,11 +37,11 @@ func TestProgramWaitsForLocks(t *testing.T) {
 	}{"locked before": {}, "locked meanwhile": {after: 5 * time.Second}, "flock": {flock: true}} {
 		t.Run(name, func(t *testing.T) {
 			hereAndElsewhere(t, update, func(t *testing.T, s *stage, _ string) {
-				s.write("/db", sqliteMagic)
-				db, err := s.files.Resolve(t.Context(), "/db", true)
+				s.Write("/db", sqliteMagic)
+				db, err := s.Files.Resolve(t.Context(), "/db", true)
 				must(t, err)
 				lock := func(typ fs.LockType) {
-					must(t, s.meta.Lock(t.Context(), fs.Lock{Ino: db.Ino, Flock: tt.flock, Type: typ, Start: 128, End: 128}))
+					must(t, s.Meta.Lock(t.Context(), fs.Lock{Ino: db.Ino, Flock: tt.flock, Type: typ, Start: 128, End: 128}))
 				}
 				if tt.after == 0 {
 					lock(fs.LockRead)
@@ -68,7 +67,7 @@ func TestProgramWaitsForIdleConnection(t *testing.T) {
 	for content, done := range map[string]uint64{sqliteMagic: 0, "a log that a daemon keeps open": 1} {
 		onStage(t, update, func(t *testing.T, s *stage) {
 			s.d.o.Writing = func(fs.Ino) bool { return true }
-			s.write("/db", content)
+			s.Write("/db", content)
 			s.function("f")
 			s.arrive("f", 1)
 			time.Sleep(time.Minute)
@@ -93,14 +92,14 @@ func TestWriterThatComesDuringACall(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			onStage(t, consume, func(t *testing.T, s *stage) {
-				s.write("/log", "one")
+				s.Write("/log", "one")
 				s.function("f")
 				s.arrive("f", 1)
 				time.Sleep(5 * time.Second)
-				s.open("/log")
+				s.Open("/log")
 				time.Sleep(time.Minute)
 				s.wantStats("f", 1, 0, 0, 0)
-				if _, err := s.files.Resolve(t.Context(), "/log", true); err != nil {
+				if _, err := s.Files.Resolve(t.Context(), "/log", true); err != nil {
 					t.Errorf("the file that a program has open: %v", err)
 				}
 				if runs := len(s.runs("f")); (runs > 1) != removes {

@@ -30,7 +30,7 @@ type recordedCall struct {
 }
 
 func (p *recordingPool) InvokeBatch(
-	_ context.Context, _ *script.Program, events []wake.Event, _ int, _ wake.Budget, _ wake.Host,
+	_ context.Context, _ *script.Program, events []wake.Event, _ int, _ wake.Budget, _ worker.Host,
 ) (worker.Outcome, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -58,22 +58,10 @@ func (p *recordingPool) during(d time.Duration) []recordedCall {
 	return calls
 }
 
-// keepAlive keeps the sessions open while virtual time passes.
-func (c *cluster) keepAlive() {
-	for _, s := range []fs.Meta{c.meta, c.d.o.Meta, c.d.o.Feed} {
-		go func() {
-			for fs.Sleep(c.t.Context(), 5*time.Second) == nil {
-				// a lost session fails the test elsewhere
-				_ = client.KeepSessionAlive(c.t.Context(), s)
-			}
-		}()
-	}
-}
-
 // failOver replaces the dispatcher by one whose clock is off by skew.
 func (c *cluster) failOver(skew time.Duration) {
-	c.stop()
-	c.skew.Store(int64(skew))
+	c.Stop()
+	c.Skew.Store(int64(skew))
 	c.d = NewDispatcher(c.d.o)
 	c.run()
 }
@@ -81,9 +69,9 @@ func (c *cluster) failOver(skew time.Duration) {
 // arriveWithClock creates a file on a machine whose clock is off by skew.
 func (c *cluster) arriveWithClock(name string, skew time.Duration) {
 	files := client.New(client.Options{
-		Meta: c.meta, Stripes: c.d.o.Stripes, Clock: func() int64 { return time.Now().Add(skew).UnixNano() },
+		Meta: c.Meta, Stripes: c.d.o.Stripes, Clock: func() int64 { return time.Now().Add(skew).UnixNano() },
 	})
-	must(c.t, files.WriteFile(c.t.Context(), &fs.Cred{}, name, []byte("x"), 0o644))
+	must(c.T, files.WriteFile(c.T.Context(), &fs.Cred{}, name, []byte("x"), 0o644))
 }
 
 // withWrongClocks runs f in virtual time with a function that has the given directives, once for
@@ -95,14 +83,14 @@ func withWrongClocks(t *testing.T, directives string, f func(c *cluster, p *reco
 			testkit.Simulate(t, func(t *testing.T) {
 				p := new(recordingPool)
 				c := newClusterWith(t, p)
-				c.keepAlive()
+				c.KeepAlive()
 				c.deploy("t", directives+"\n"+handle)
 				c.run()
 				time.Sleep(1500 * time.Millisecond)
 				f(c, p, map[string]time.Duration{
 					"ahead": time.Hour, "behind": -time.Hour, "1970": -time.Since(time.Unix(100, 0)),
 				}[name])
-				c.stop()
+				c.Stop()
 			})
 		})
 	}
@@ -113,10 +101,10 @@ func TestWaitsWithWrongClocks(t *testing.T) {
 	const directives, wait = "//wake:on arrive /*\n//wake:settle 20s\n//wake:batch 10 10s", 30 * time.Second
 	withWrongClocks(t, directives, func(c *cluster, p *recordingPool, wrong time.Duration) {
 		expect := func(when string, least time.Duration) {
-			c.t.Helper()
+			c.T.Helper()
 			began := time.Now()
 			if calls := p.during(wait + time.Second); len(calls) != 1 || calls[0].at.Sub(began) < least {
-				c.t.Errorf("%s: at %v began a wait of %v, and the calls are %v", when, began, wait, calls)
+				c.T.Errorf("%s: at %v began a wait of %v, and the calls are %v", when, began, wait, calls)
 			}
 		}
 		c.arriveWithClock("/a", wrong)
@@ -124,7 +112,7 @@ func TestWaitsWithWrongClocks(t *testing.T) {
 
 		c.arriveWithClock("/b", 0)
 		time.Sleep(time.Millisecond)
-		c.skew.Store(int64(wrong))
+		c.Skew.Store(int64(wrong))
 		expect("the leader's clock jumps", wait-time.Second)
 
 		c.failOver(wrong)
@@ -147,18 +135,18 @@ func TestSettleSpansFailovers(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
-		c.keepAlive()
+		c.KeepAlive()
 		c.deploy("t", "//wake:on arrive /*\n//wake:settle 1m\n"+handle)
 		c.run()
 		c.arriveWithClock("/a", 0)
 		for i := 1; i <= 3; i++ {
 			c.failOver(0)
 			time.Sleep(25 * time.Second)
-			if done := c.stats("t").Done == 1; done != (i == 3) {
-				t.Errorf("after %d s: %+v", 25*i, c.stats("t"))
+			if done := c.Stats("t").Done == 1; done != (i == 3) {
+				t.Errorf("after %d s: %+v", 25*i, c.Stats("t"))
 			}
 		}
-		c.stop()
+		c.Stop()
 	})
 }
 
@@ -170,12 +158,12 @@ func TestRetriesAndLimitsWithWrongClocks(t *testing.T) {
 		c.arriveWithClock("/a", 0)
 		p.during(3 * time.Minute) // until the backoff has reached a minute
 		for i, step := range []func(){
-			func() { c.skew.Store(int64(wrong)) }, func() { c.skew.Store(0) },
+			func() { c.Skew.Store(int64(wrong)) }, func() { c.Skew.Store(0) },
 			func() { c.failOver(wrong) }, func() { c.failOver(0) },
 		} {
 			step()
 			if n := len(p.during(3*time.Minute + time.Second)); n < 3 || n > 4 {
-				c.t.Errorf("step %d: %d attempts in three minutes", i, n)
+				c.T.Errorf("step %d: %d attempts in three minutes", i, n)
 			}
 		}
 	})
@@ -186,38 +174,38 @@ func TestRetriesAndLimitsWithWrongClocks(t *testing.T) {
 func TestScheduleWithWrongClocks(t *testing.T) {
 	withWrongClocks(t, `//wake:every "* * * * *"`, func(c *cluster, p *recordingPool, wrong time.Duration) {
 		runs := func(when string, skew time.Duration) {
-			c.t.Helper()
+			c.T.Helper()
 			calls := p.during(3 * time.Minute)
 			if len(calls) < 3 {
-				c.t.Fatalf("%s: %d calls in three minutes", when, len(calls))
+				c.T.Fatalf("%s: %d calls in three minutes", when, len(calls))
 			}
 			last := calls[len(calls)-1].events[0].Time
 			// each new leader is a little behind, and takes over just before or after a run
 			for range 3 {
-				time.Sleep(last.Add(time.Minute + time.Second).Sub(time.Unix(0, c.clock())))
+				time.Sleep(last.Add(time.Minute + time.Second).Sub(time.Unix(0, c.Clock())))
 				c.failOver(skew - 3*time.Second)
 				calls = p.during(65 * time.Second)
 				if len(calls) != 1 || calls[0].events[0].Time.Sub(last) != 2*time.Minute {
-					c.t.Fatalf("%s: after %v and the next time, a new leader ran %v", when, last, calls)
+					c.T.Fatalf("%s: after %v and the next time, a new leader ran %v", when, last, calls)
 				}
 				last = calls[0].events[0].Time
-				c.stop()
-				c.skew.Store(int64(skew))
+				c.Stop()
+				c.Skew.Store(int64(skew))
 				time.Sleep(time.Minute) // one time passes without a leader
 				c.d = NewDispatcher(c.d.o)
 				c.run()
 				calls = p.during(time.Second)
 				if len(calls) != 1 || calls[0].events[0].Time.Sub(last) != time.Minute {
-					c.t.Fatalf("%s: after %v, a new leader made up for %v", when, last, calls)
+					c.T.Fatalf("%s: after %v, a new leader made up for %v", when, last, calls)
 				}
 				last = calls[0].events[0].Time
 			}
 		}
-		c.skew.Store(int64(wrong))
+		c.Skew.Store(int64(wrong))
 		runs("the clock is wrong", wrong)
-		c.skew.Store(0)
+		c.Skew.Store(0)
 		runs("the clock was set right", 0)
-		c.skew.Store(int64(wrong))
+		c.Skew.Store(int64(wrong))
 		c.deploy("t", `//wake:every "*/1 * * * *"`+"\n"+handle)
 		c.failOver(0)
 		runs("it was deployed with a wrong clock", 0)
@@ -234,15 +222,15 @@ func TestEarlyRunIsNotRepeated(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) { // virtual time starts at midnight
 		p := new(recordingPool)
 		c := newClusterWith(t, p)
-		c.keepAlive()
+		c.KeepAlive()
 		c.deploy("t", `//wake:every "30 0 * * *"`+"\n"+handle)
-		c.skew.Store(int64(time.Hour))
+		c.Skew.Store(int64(time.Hour))
 		c.run()
 		early := len(p.during(time.Minute))
 		c.failOver(0)
 		if again := len(p.during(time.Hour)); early != 1 || again != 0 {
 			t.Errorf("%d early calls, and %d after the clock was set right", early, again)
 		}
-		c.stop()
+		c.Stop()
 	})
 }

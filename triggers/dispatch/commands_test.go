@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -50,13 +51,13 @@ func Handle(c *wake.Context, e wake.Event) error {
 	must(t, err)
 	return c, func(args string) funcapi.Entry {
 		t.Helper()
-		st, err := c.disks.(servers)[1].Status(t.Context()) // or a slow test would lose its disk
+		st, err := c.Disks[1].Status(t.Context()) // or a slow test would lose its disk
 		must(t, err)
-		_, err = c.meta.ReportStatus(t.Context(), []fs.ServerStatus{st})
+		_, err = c.Meta.ReportStatus(t.Context(), []fs.ServerStatus{st})
 		must(t, err)
-		_, err = c.meta.KeepAlive(t.Context(), nil)
+		_, err = c.Meta.KeepAlive(t.Context(), nil)
 		must(t, err)
-		e, err := run.Try(t.Context(), c.meta, c.files.Stripes(), pool, c.clock, prog, fs.Event{Path: args})
+		e, err := run.Try(t.Context(), c.Meta, c.Files.Stripes(), pool, c.Clock, prog, fs.Event{Path: args})
 		if err != nil {
 			t.Fatalf("%v\n%s", err, e.Output)
 		}
@@ -71,7 +72,7 @@ func TestProgramAsOnLocalDisk(t *testing.T) {
 	source, err := os.ReadFile("testdata/random_operations.py")
 	must(t, err)
 	c, run := python(t, string(source))
-	c.write("/dir/a", "")
+	c.Write("/dir/a", "")
 	local, r := t.TempDir(), testkit.Rand(t)
 	must(t, os.WriteFile(local+"/a", nil, 0o644))
 	for range 6 {
@@ -96,7 +97,7 @@ db = sqlite3.connect(sys.argv[1], isolation_level=None)
 db.execute("create table if not exists t(a)")
 for i in range(100): db.execute("insert into t values(?)", [i])
 print(*db.execute("pragma integrity_check"), *db.execute("select count(*) from t"))`)
-	c.do(&fs.PutTrigger{Source: []byte("x"), Trigger: fs.Trigger{
+	c.Do(&fs.PutTrigger{Source: []byte("x"), Trigger: fs.Trigger{
 		Name: "watcher", Version: "1", On: []fs.Match{{Events: fs.EventArrive | fs.EventRemove, Globs: []string{"/db/**"}}},
 	}})
 	for i, want := range []string{"('ok',) (100,)\n", "('ok',) (200,)\n"} {
@@ -104,8 +105,8 @@ print(*db.execute("pragma integrity_check"), *db.execute("select count(*) from t
 		if e.Output != want || len(e.Effects) > 3 {
 			t.Errorf("%s%q", e.Output, e.Effects)
 		}
-		must(t, c.meta.Sync(t.Context()))
-		if events, err := c.meta.Waiting(t.Context(), "watcher", 0, 1000, false); err != nil || len(events) != i+1 {
+		must(t, c.Meta.Sync(t.Context()))
+		if events, err := c.Meta.Waiting(t.Context(), "watcher", 0, 1000, false); err != nil || len(events) != i+1 {
 			t.Errorf("%d events after %d calls: %v", len(events), i+1, err)
 		}
 	}
@@ -113,12 +114,12 @@ print(*db.execute("pragma integrity_check"), *db.execute("select count(*) from t
 
 func TestOpenChecksPermissions(t *testing.T) {
 	c := newCluster(t)
-	c.asRoot(func(w world, _ *host.Host) {
-		w.file("/closed", 0, 0, 0o600)
-		w.file("/readable", 0, 0, 0o644)
-		w.file("/letterbox", 0, 0, 0o622)
+	c.AsRoot(func(w testcluster.World, _ *host.Host) {
+		w.MakeFile("/closed", 0, 0, 0o600)
+		w.MakeFile("/readable", 0, 0, 0o644)
+		w.MakeFile("/letterbox", 0, 0, 0o622)
 	})
-	_, h := c.worldOf(fs.Cred{UID: ada, GID: ada})
+	_, h := c.WorldOf(fs.Cred{UID: ada, GID: ada})
 	for name, may := range map[string]wake.OpenFlag{"/closed": 0, "/readable": wake.OpenRead, "/letterbox": wake.OpenWrite} {
 		for _, flag := range []wake.OpenFlag{wake.OpenRead, wake.OpenWrite} {
 			_, _, err := h.Open(name, flag, 0)
@@ -136,14 +137,14 @@ for d in sys.argv[1:]:
     open(d + "/f", "w").close()
     os.close(os.open(d + "/r", os.O_CREAT | os.O_WRONLY, 0o466))
     os.mkdir(d + "/d")`)
-	c.asRoot(func(w world, _ *host.Host) {
-		must(t, errors.Join(w.MkdirAll("/plain"), w.MkdirAll("/team"), w.SetXattr("/team", acl.Default, aclOf(7, 7, 7, 0))))
+	c.AsRoot(func(w testcluster.World, _ *host.Host) {
+		must(t, errors.Join(w.MkdirAll("/plain"), w.MkdirAll("/team"), w.SetXattr("/team", acl.Default, testcluster.ACLOf(7, 7, 7, 0))))
 	})
 	run("/plain /team")
 	for name, want := range map[string]uint32{
 		"/plain/f": 0o640, "/plain/r": 0o440, "/plain/d": 0o750, "/team/f": 0o660, "/team/r": 0o460, "/team/d": 0o770,
 	} {
-		a, err := c.files.Resolve(t.Context(), name, true)
+		a, err := c.Files.Resolve(t.Context(), name, true)
 		if err != nil || a.Mode&fs.ModePerm != want {
 			t.Errorf("%s has mode %o, want %o; %v", name, a.Mode, want, err)
 		}

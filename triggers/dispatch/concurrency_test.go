@@ -78,7 +78,7 @@ func TestLongCallsThatShareFileUseNoAttempt(t *testing.T) {
 		}
 
 		s.wantStats("f", files, 0, 0, 0)
-		if a, err := s.files.Resolve(t.Context(), "/count", true); a.Size != files || err != nil {
+		if a, err := s.Files.Resolve(t.Context(), "/count", true); a.Size != files || err != nil {
 			t.Errorf("the count is %d: %v", a.Size, err)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -36,7 +37,7 @@ func failsThen(permanent bool, last func() worker.Outcome) func(*scene) worker.O
 func TestCallForFailure(t *testing.T) {
 	for want, permanent := range map[string]bool{"failed failed done": false, "failed done": true} {
 		withRule(t, failuresRule, failsThen(permanent, func() worker.Outcome { return succeeded }), func(t *testing.T, s *stage) {
-			s.write("/in/a", "half")
+			s.Write("/in/a", "half")
 			s.wantCollected("malformed")
 			if results, last := s.results(); results != want || last.Error != "it has failed for good: malformed" {
 				t.Errorf("the log has %s: %s", results, last.Error)
@@ -49,7 +50,7 @@ func TestCallForFailure(t *testing.T) {
 func TestCallForFailureFails(t *testing.T) {
 	play := failsThen(true, func() worker.Outcome { return worker.Outcome{Result: worker.Failed, Reason: "no room"} })
 	withRule(t, failuresRule, play, func(t *testing.T, s *stage) {
-		s.write("/in/a", "half")
+		s.Write("/in/a", "half")
 		s.wantCollected()
 
 		letters := s.letters()
@@ -70,7 +71,7 @@ func TestCallForFailureOutlastsTheLeader(t *testing.T) {
 	})
 	onStage(t, play, func(t *testing.T, s *stage) {
 		s.deploy("f", "//wake:on "+failuresRule+"\n"+handle)
-		s.write("/in/a", "half")
+		s.Write("/in/a", "half")
 		s.wantCollected()
 
 		mayEnd.Store(true)
@@ -82,26 +83,21 @@ func TestCallForFailureOutlastsTheLeader(t *testing.T) {
 	})
 }
 
-// idleProgram is a host whose programs succeed at once.
-type idleProgram struct{ *host.Host }
-
-func (idleProgram) RunCommand(*wake.Cmd) (wake.Exit, error) { return wake.Exit{}, nil }
-
 // A function may have no right to restrict what it moves out of a team's folder.
 func TestMoveKeepsStrangersOut(t *testing.T) {
 	for name, mover := range map[string]int{"the owner": 0, "another member": 2} {
 		for match, unit := range map[string]string{"*": "/in/d/f", "*/": "/in/d"} {
 			c := newCluster(t)
-			c.asRoot(func(w world, _ *host.Host) {
-				w.folder("/in", 0, ada, 0o770)
-				w.folder("/in/d", ada, ada, 0o775)
-				w.file("/in/d/f", ada, ada, 0o644)
-				w.folder("/done", 0, 0, 0o777)
+			c.AsRoot(func(w testcluster.World, _ *host.Host) {
+				w.MakeFolder("/in", 0, ada, 0o770)
+				w.MakeFolder("/in/d", ada, ada, 0o775)
+				w.MakeFile("/in/d/f", ada, ada, 0o644)
+				w.MakeFolder("/done", 0, 0, 0o777)
 			})
 
-			_, h := c.worldOf(people[mover].cred)
+			w, h := c.WorldOf(people[mover].cred)
 			job := wake.Job{Command: []string{"p"}, In: "/in", Out: "/out", Done: "/done", Match: match}
-			must(t, wake.NewContext(idleProgram{h}, wake.Invocation{}).RunJob(wake.Event{Path: unit}, job))
+			must(t, w.RunJob(wake.Event{Path: unit}, job))
 			c.commitCall(h)
 
 			if got := c.readersOf("/done/d/f"); got != "ada friend" || c.readersOf("/in/d/f") != "" {

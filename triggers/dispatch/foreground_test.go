@@ -61,14 +61,14 @@ func TestDiskIOYieldsToUsers(t *testing.T) {
 		return succeeded
 	}
 	onStage(t, read, func(t *testing.T, s *stage) {
-		disk := &slowDisk{ShardStore: s.disks.(servers)[1]}
-		s.disks.(servers)[1] = disk
+		disk := &slowDisk{ShardStore: s.Disks[1]}
+		s.Disks[1] = disk
 		s.d.o.Stripes.YieldTo(s.usersActive.Load)
 		s.function("f")
 
 		for active, want := range map[bool]float64{false: 1, true: 0.5} {
 			s.usersActive.Store(active)
-			s.write("/f/a", strings.Repeat("x", size))
+			s.Write("/f/a", strings.Repeat("x", size))
 			disk.busy.Store(0)
 			time.Sleep(time.Minute)
 			if share := float64(disk.busy.Load()) / float64(took.Load()); !(share > want-0.1 && share < want+0.1) {

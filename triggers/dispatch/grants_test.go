@@ -78,17 +78,17 @@ func TestOwnershipOfProgramFiles(t *testing.T) {
 		{"tools", 0, root, part{0, 0, 0o644}, "chmod +x"},
 	} {
 		c := newCluster(t)
-		c.do(&fs.SetAttr{Ino: fs.RootIno, Set: fs.SetMode | fs.SetUID, Mode: 0o755})
+		c.Do(&fs.SetAttr{Ino: fs.RootIno, Set: fs.SetMode | fs.SetUID, Mode: 0o755})
 		program := "/" + tt.top + "/x"
-		c.write(program, "#!/bin/sh\n")
+		c.Write(program, "#!/bin/sh\n")
 		at := fs.RootIno
 		for i, p := range []part{tt.folder, tt.file} {
-			a, err := c.meta.Lookup(t.Context(), at, []string{tt.top, "x"}[i])
+			a, err := c.Meta.Lookup(t.Context(), at, []string{tt.top, "x"}[i])
 			must(t, err)
 			at = a.Ino
-			c.do(&fs.SetAttr{Ino: at, Set: fs.SetMode | fs.SetUID | fs.SetGID, Mode: p.mode, UID: p.uid, GID: p.gid})
+			c.Do(&fs.SetAttr{Ino: at, Set: fs.SetMode | fs.SetUID | fs.SetGID, Mode: p.mode, UID: p.uid, GID: p.gid})
 		}
-		err := run.CheckProgramFile(t.Context(), c.meta, tt.user, program)
+		err := run.CheckProgramFile(t.Context(), c.Meta, tt.user, program)
 		if (err == nil) != (tt.refused == "") || err != nil && !strings.Contains(err.Error(), tt.refused) {
 			t.Errorf("%+v: %v", tt, err)
 		}

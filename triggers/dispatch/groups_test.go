@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -46,9 +47,9 @@ func (c *cluster) withAccount(groups ...uint32) *adasAccount {
 func TestCallLacksGroupThatUserHasLeft(t *testing.T) {
 	c := newCluster(t)
 	account := c.withAccount(staff)
-	c.asRoot(func(w world, _ *host.Host) {
-		w.teamFolder("/team")
-		w.file("/team/f", 0, staff, 0o660)
+	c.AsRoot(func(w testcluster.World, _ *host.Host) {
+		makeTeamFolder(w, "/team")
+		w.MakeFile("/team/f", 0, staff, 0o660)
 	})
 	files := map[string]string{"f.go": `//wake:on arrive /team/*
 package main

@@ -16,21 +16,22 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // commitCall commits a call as the runner does.
 func (c *cluster) commitCall(h *host.Host) {
-	c.t.Helper()
-	tx, err := h.Fold(c.t.Context())
-	must(c.t, err)
-	_, err = c.meta.Propose(c.t.Context(), tx, fs.Committed)
-	must(c.t, err)
+	c.T.Helper()
+	tx, err := h.Fold(c.T.Context())
+	must(c.T, err)
+	_, err = c.Meta.Propose(c.T.Context(), tx, fs.Committed)
+	must(c.T, err)
 }
 
 // randomChange makes one change to some of the paths. Most fail, which is of interest too.
-func randomChange(w world, rng *rand.Rand, paths []string) string {
+func randomChange(w testcluster.World, rng *rand.Rand, paths []string) string {
 	a, b := paths[rng.IntN(len(paths))], paths[rng.IntN(len(paths))]
 	mode := []iofs.FileMode{0o700, 0o755, 0o755, 0o600}[rng.IntN(4)]
 	changes := []func() error{
@@ -57,16 +58,16 @@ func TestCallSeesWhatItsTransactionHas(t *testing.T) {
 	paths := strings.Fields("/d/a /d/b /d/old /d/a/a /d/a/b /d/b/a /d/old/a /d/a/a/a")
 	seed := testkit.Seed(t)
 	c := newCluster(t)
-	c.asRoot(func(w world, _ *host.Host) {
-		w.folder("/d", ada, ada, 0o755)
-		w.folder("/d/old", ada, ada, 0o755)
+	c.AsRoot(func(w testcluster.World, _ *host.Host) {
+		w.MakeFolder("/d", ada, ada, 0o755)
+		w.MakeFolder("/d/old", ada, ada, 0o755)
 	})
 	follower, _ := c.onFollower()
 
 	for round := range uint64(100) {
 		rng := rand.New(rand.NewPCG(seed, round))
-		w, h := []*cluster{c, follower}[round/2%2].worldOf([]fs.Cred{{}, {UID: ada, GID: ada}}[round%2])
-		judge := client.New(client.Options{Meta: h.View(), Clock: c.clock})
+		w, h := []*testcluster.Cluster{c.Cluster, follower}[round/2%2].WorldOf([]fs.Cred{{}, {UID: ada, GID: ada}}[round%2])
+		judge := client.New(client.Options{Meta: h.View(), Clock: c.Clock})
 
 		for range 30 {
 			change := randomChange(w, rng, paths)
@@ -123,11 +124,11 @@ func (v countedView) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
 func TestNewFilesNeedNoLookups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		c.write("/out/old/x", "")
+		c.Write("/out/old/x", "")
 
-		counter := &requestCounter{Meta: c.meta}
-		c.meta = counter
-		w, _ := c.worldOf(fs.Cred{})
+		counter := &requestCounter{Meta: c.Meta}
+		c.Meta = counter
+		w, _ := c.WorldOf(fs.Cred{})
 		must(t, w.MkdirAll("/out/old/new/deep"))
 
 		before := counter.requests
@@ -145,21 +146,21 @@ func TestNewFilesNeedNoLookups(t *testing.T) {
 func TestResultFollowsFolderThatClosesDuringCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		c.asRoot(func(w world, _ *host.Host) {
-			w.folder("/in", ada, ada, 0o755)
-			w.file("/in/f", ada, ada, 0o644)
+		c.AsRoot(func(w testcluster.World, _ *host.Host) {
+			w.MakeFolder("/in", ada, ada, 0o755)
+			w.MakeFile("/in/f", ada, ada, 0o644)
 		})
 
-		w, h := c.worldOf(fs.Cred{})
+		w, h := c.WorldOf(fs.Cred{})
 		_, err := w.ReadFile("/in/f")
 		must(t, errors.Join(err, h.HoldSource("/in/f")))
-		c.asRoot(func(w world, _ *host.Host) { must(t, w.Chmod("/in", 0o700)) })
+		c.AsRoot(func(w testcluster.World, _ *host.Host) { must(t, w.Chmod("/in", 0o700)) })
 
 		if changed, err := h.RenewSource("/in/f"); !changed || err != nil {
 			t.Errorf("the source has changed: %v, %v", changed, err)
 		}
 		h.ReleaseSources()
-		c.asRoot(func(w world, _ *host.Host) { must(t, w.Chown("/in", bob, bob)) })
+		c.AsRoot(func(w testcluster.World, _ *host.Host) { must(t, w.Chown("/in", bob, bob)) })
 
 		must(t, w.WriteFileFrom("/out/r", nil, "/in/f"))
 		c.commitCall(h)
@@ -175,12 +176,12 @@ func TestResultsWaitForDisksTogether(t *testing.T) {
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		c.keepAlive()
-		disk := c.disks.(servers)[1].(*chunks.Mem)
+		c.KeepAlive()
+		disk := c.Disks[1].(*chunks.Mem)
 		disk.SetDelay(delay)
 
 		began := time.Now()
-		w, h := c.worldOf(fs.Cred{})
+		w, h := c.WorldOf(fs.Cred{})
 		for i := range files {
 			must(t, w.WriteFile(fmt.Sprint("/", i), content(i)))
 		}
@@ -191,7 +192,7 @@ func TestResultsWaitForDisksTogether(t *testing.T) {
 		disk.SetDelay(0)
 
 		// The first are on the disk by now, and the last are not.
-		readAll := func(w world) {
+		readAll := func(w testcluster.World) {
 			t.Helper()
 			for i := 1; i < files-1; i++ {
 				if got, err := w.ReadFile(fmt.Sprint("/", i)); err != nil || !bytes.Equal(got, content(i)) {
@@ -202,7 +203,7 @@ func TestResultsWaitForDisksTogether(t *testing.T) {
 		readAll(w)
 		c.commitCall(h)
 
-		later, _ := c.worldOf(fs.Cred{})
+		later, _ := c.WorldOf(fs.Cred{})
 		readAll(later)
 		if disk.Len() != files-2 {
 			t.Errorf("the disk has %d shards", disk.Len())
@@ -213,10 +214,10 @@ func TestResultsWaitForDisksTogether(t *testing.T) {
 func TestResultThatNoDiskTakesIsNotCommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		disk := c.disks.(servers)[1].(*chunks.Mem)
+		disk := c.Disks[1].(*chunks.Mem)
 		disk.SetCapacity(50_000)
 
-		w, h := c.worldOf(fs.Cred{})
+		w, h := c.WorldOf(fs.Cred{})
 		for i := range 5 {
 			must(t, w.WriteFile(fmt.Sprint("/", i), make([]byte, 20_000)))
 		}

@@ -14,18 +14,19 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/fs/wire"
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // onFollower returns the cluster as another node reaches it, and the count of that node's requests.
-func (c *cluster) onFollower() (*cluster, *atomic.Int64) {
-	c.t.Helper()
+func (c *cluster) onFollower() (*testcluster.Cluster, *atomic.Int64) {
+	c.T.Helper()
 	net := c.followers().net
 	home := wire.NewMetaClient(wire.ClientOptions{Dial: net.DialFrom("b")}, "a")
-	c.t.Cleanup(home.Close)
-	session, err := home.OpenSession(c.t.Context(), "functions")
-	must(c.t, err)
+	c.T.Cleanup(home.Close)
+	session, err := home.OpenSession(c.T.Context(), "functions")
+	must(c.T, err)
 
 	requests := new(atomic.Int64)
 	net.SetFault(func(w wire.Write) wire.Fault {
@@ -34,15 +35,15 @@ func (c *cluster) onFollower() (*cluster, *atomic.Int64) {
 		}
 		return wire.Fault{}
 	})
-	return &cluster{t: c.t, home: c.home, meta: session, disks: c.disks, d: c.d}, requests
+	return &testcluster.Cluster{T: c.T, Meta: session, Stripes: c.Stripes}, requests
 }
 
 func TestCallAsksLeaderOnce(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newCluster(t)
-		c.write("/in/2027/01/scan", "text")
+		c.Write("/in/2027/01/scan", "text")
 		follower, requests := c.onFollower()
-		w, h := follower.worldOf(fs.Cred{})
+		w, h := follower.WorldOf(fs.Cred{})
 
 		costs := func(want int64, what string, do func()) {
 			t.Helper()
@@ -77,15 +78,15 @@ func TestCallAsksLeaderOnce(t *testing.T) {
 func TestFollowerReadsAsLeaderDoes(t *testing.T) {
 	seed := testkit.Seed(t)
 	c := newCluster(t)
-	c.asRoot(func(w world, _ *host.Host) {
+	c.AsRoot(func(w testcluster.World, _ *host.Host) {
 		for _, dir := range []string{"/a", "/a/a", "/a/a/a", "/b", "/b/a"} {
-			w.folder(dir, ada, ada, 0o755)
-			w.file(dir+"/f", ada, ada, 0o644)
+			w.MakeFolder(dir, ada, ada, 0o755)
+			w.MakeFile(dir+"/f", ada, ada, 0o644)
 		}
-		w.folder("/a/b", bob, bob, 0o700)
-		w.file("/a/b/f", bob, bob, 0o644)
-		w.symlink("/b", "/a/link", 0)
-		w.symlink("../a/a", "/b/link", bob)
+		w.MakeFolder("/a/b", bob, bob, 0o700)
+		w.MakeFile("/a/b/f", bob, bob, 0o644)
+		w.SymlinkOf("/b", "/a/link", 0)
+		w.SymlinkOf("../a/a", "/b/link", bob)
 	})
 	follower, _ := c.onFollower()
 
@@ -99,8 +100,8 @@ func TestFollowerReadsAsLeaderDoes(t *testing.T) {
 			}
 		}
 
-		read := func(side *cluster) (answers []string, pre []fs.Pre) {
-			_, h := side.worldOf([]fs.Cred{{}, {UID: ada, GID: ada}}[round%2])
+		read := func(side *testcluster.Cluster) (answers []string, pre []fs.Pre) {
+			_, h := side.WorldOf([]fs.Cred{{}, {UID: ada, GID: ada}}[round%2])
 			if round%4 >= 2 {
 				h.Confine(&script.Spec{Read: []string{"/a/a", "/b"}})
 			}
@@ -114,7 +115,7 @@ func TestFollowerReadsAsLeaderDoes(t *testing.T) {
 			return answers, pre
 		}
 
-		want, wantPre := read(c)
+		want, wantPre := read(c.Cluster)
 		got, gotPre := read(follower)
 		if !slices.Equal(got, want) || !slices.Equal(gotPre, wantPre) {
 			t.Fatalf("round %d:\n%s\n%v\nwant\n%s\n%v", round, strings.Join(got, "\n"), gotPre, strings.Join(want, "\n"), wantPre)
@@ -123,23 +124,23 @@ func TestFollowerReadsAsLeaderDoes(t *testing.T) {
 }
 
 func TestCallThatHasMissedChangeCannotCommit(t *testing.T) {
-	changes := map[string]func(w world) error{
-		"/in/new":     func(w world) error { return w.WriteFile("/in/new", nil) },
-		"/in/sub/new": func(w world) error { return w.WriteFile("/in/sub/new", nil) },
-		"/in/grown":   func(w world) error { return w.WriteFile("/in/grown", []byte("longer")) },
-		"/in/closed":  func(w world) error { return w.Chmod("/in/closed", 0o600) },
-		"/in/removed": func(w world) error { return w.Remove("/in/removed") },
+	changes := map[string]func(w testcluster.World) error{
+		"/in/new":     func(w testcluster.World) error { return w.WriteFile("/in/new", nil) },
+		"/in/sub/new": func(w testcluster.World) error { return w.WriteFile("/in/sub/new", nil) },
+		"/in/grown":   func(w testcluster.World) error { return w.WriteFile("/in/grown", []byte("longer")) },
+		"/in/closed":  func(w testcluster.World) error { return w.Chmod("/in/closed", 0o600) },
+		"/in/removed": func(w testcluster.World) error { return w.Remove("/in/removed") },
 	}
 
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newCluster(t)
 		for _, name := range []string{"grown", "closed", "removed"} {
-			c.write("/in/"+name, "x")
+			c.Write("/in/"+name, "x")
 		}
 		follower, _ := c.onFollower()
 
 		for p, change := range changes {
-			_, h := follower.worldOf(fs.Cred{})
+			_, h := follower.WorldOf(fs.Cred{})
 			look := func() string { return fmt.Sprint(h.RecentStat(p)) }
 
 			before := look()
@@ -147,7 +148,7 @@ func TestCallThatHasMissedChangeCannotCommit(t *testing.T) {
 			look()
 			tx := h.Tx()
 			tx.Ops = append(tx.Ops, &fs.SetAttr{Ino: fs.RootIno, Set: fs.SetMode, Mode: 0o700})
-			if _, err := follower.meta.Propose(t.Context(), tx, fs.Committed); fs.KindOf(err) != fs.KindConflict {
+			if _, err := follower.Meta.Propose(t.Context(), tx, fs.Committed); fs.KindOf(err) != fs.KindConflict {
 				t.Errorf("the commit after a change of %s: %v", p, err)
 			}
 
@@ -163,9 +164,9 @@ func TestCallThatHasMissedChangeCannotCommit(t *testing.T) {
 func TestStatTellsOfWritersAtOnce(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newCluster(t)
-		c.write("/in/f", "x")
+		c.Write("/in/f", "x")
 		follower, _ := c.onFollower()
-		w, _ := follower.worldOf(fs.Cred{})
+		w, _ := follower.WorldOf(fs.Cred{})
 
 		expect := func(writing bool, size int64) {
 			t.Helper()
@@ -176,9 +177,9 @@ func TestStatTellsOfWritersAtOnce(t *testing.T) {
 		}
 
 		expect(false, 1)
-		writer := c.open("/in/f")
+		writer := c.Open("/in/f")
 		expect(true, 1)
-		writer.add("yz").close()
+		writer.Add("yz").Close()
 		expect(false, 3)
 	})
 }

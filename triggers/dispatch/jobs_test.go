@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/dispatch/passes"
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -20,28 +21,28 @@ func takesASecond(s *scene) worker.Outcome { return s.take(time.Second) }
 
 // oldFiles creates files that wake no function yet, and returns their paths in the order of a pass.
 func (s *stage) oldFiles(dir string, n int) (paths []string) {
-	s.asRoot(func(w world, _ *host.Host) {
+	s.AsRoot(func(w testcluster.World, _ *host.Host) {
 		for i := range n {
 			paths = append(paths, fmt.Sprintf("%s/%d/%04d", dir, i/100, i))
-			must(s.t, w.WriteFile(paths[i], nil))
+			must(s.T, w.WriteFile(paths[i], nil))
 		}
 	})
 	return paths
 }
 
 func (s *stage) trigger(name string) *fs.Trigger {
-	list, err := s.meta.Triggers(s.t.Context())
-	must(s.t, err)
+	list, err := s.Meta.Triggers(s.T.Context())
+	must(s.T, err)
 	return &list[slices.IndexFunc(list, func(t fs.Trigger) bool { return t.Name == name })]
 }
 
 func (s *stage) runOver(name, glob string) {
 	t, plan := s.trigger(name), passes.Plan{Selection: passes.Selection{Over: glob}}
-	for e, err := range passes.Walk(s.t.Context(), s.meta, s.clock, t, plan.Selection) {
-		must(s.t, err)
+	for e, err := range passes.Walk(s.T.Context(), s.Meta, s.Clock, t, plan.Selection) {
+		must(s.T, err)
 		plan.Count(&e)
 	}
-	must(s.t, s.d.StartPass(s.t.Context(), t, &plan))
+	must(s.T, s.d.StartPass(s.T.Context(), t, &plan))
 }
 
 func (s *stage) pathsOfRuns(name string) (paths []string) {
@@ -54,8 +55,8 @@ func (s *stage) pathsOfRuns(name string) (paths []string) {
 }
 
 func (s *stage) passes(name string) []funcapi.PassProgress {
-	list, err := s.d.Passes(s.t.Context(), name)
-	must(s.t, err)
+	list, err := s.d.Passes(s.T.Context(), name)
+	must(s.T, err)
 	return list
 }
 
@@ -66,19 +67,19 @@ func TestPassYieldsToNewFiles(t *testing.T) {
 		s.runOver("f", "/f/**")
 		time.Sleep(10500 * time.Millisecond)
 
-		if backlog := s.stats("f").Backlog; backlog > 200 {
+		if backlog := s.Stats("f").Backlog; backlog > 200 {
 			t.Errorf("%d events are queued", backlog)
 		}
 		if p := s.passes("f"); len(p) != 1 || p[0].Done != 10 || p[0].Total != 400 || p[0].Left < 380 || p[0].Left > 420 {
 			t.Errorf("the progress is %+v", p)
 		}
 
-		s.write("/f/9/new", "x") // ahead of the pass, which must leave it out
+		s.Write("/f/9/new", "x") // ahead of the pass, which must leave it out
 		time.Sleep(time.Second)
 		far := old[390]
-		a, err := s.files.Resolve(t.Context(), far, false)
+		a, err := s.Files.Resolve(t.Context(), far, false)
 		must(t, err)
-		_, err = s.d.RunNext(t.Context(), s.trigger("f"), (&passes.Entry{Path: far, Attr: &a}).Arrival(s.clock()))
+		_, err = s.d.RunNext(t.Context(), s.trigger("f"), (&passes.Entry{Path: far, Attr: &a}).Arrival(s.Clock()))
 		must(t, err)
 
 		time.Sleep(500 * time.Second)
@@ -97,7 +98,7 @@ func TestPassKeepsDeclaredOrder(t *testing.T) {
 		old := s.oldFiles("/f", 300)
 		s.deploy("f", "//wake:on ready /f/**\n//wake:order trigger\n"+handle)
 		s.runOver("f", "/f/**")
-		s.write("/f/0/new", "x")
+		s.Write("/f/0/new", "x")
 
 		time.Sleep(400 * time.Second)
 		if got := s.pathsOfRuns("f"); !slices.Equal(got, append(old, "/f/0/new")) {
@@ -113,7 +114,7 @@ func TestPassIsCanceledAlone(t *testing.T) {
 		s.runOver("f", "/a/**")
 		s.runOver("f", "/b/**")
 		time.Sleep(2500 * time.Millisecond)
-		s.write("/f/new", "x")
+		s.Write("/f/new", "x")
 
 		ended, err := s.d.CancelPasses(t.Context(), "f", "/a/**")
 		if err != nil || len(ended) != 1 || ended[0].Canceled != 297 {
@@ -123,7 +124,7 @@ func TestPassIsCanceledAlone(t *testing.T) {
 		if got, want := s.pathsOfRuns("f"), slices.Concat(doomed[:3], []string{"/f/new"}, kept); !slices.Equal(got, want) {
 			t.Errorf("the calls were for %q, want %q", got, want)
 		}
-		if stats := s.stats("f"); stats.Done != 9 || stats.Dead+stats.Backlog != 0 {
+		if stats := s.Stats("f"); stats.Done != 9 || stats.Dead+stats.Backlog != 0 {
 			t.Errorf("%+v", stats)
 		}
 	})
@@ -158,7 +159,7 @@ func TestScheduledPassGoesPastBusyFiles(t *testing.T) {
 	onStage(t, takesASecond, func(t *testing.T, s *stage) {
 		s.oldFiles("/f/lonely", 300)
 		for _, name := range []string{"ready", "ready.mate", "half.part", "half.part.mate", "not", "not.mate"} {
-			s.write("/f/z/"+name, "x")
+			s.Write("/f/z/"+name, "x")
 		}
 		s.deploy("f", "//wake:every 1h /f/** !/**/*.mate !/f/z/not\n//wake:needs {name}.mate\n"+handle)
 
@@ -166,7 +167,7 @@ func TestScheduledPassGoesPastBusyFiles(t *testing.T) {
 		if got := s.pathsOfRuns("f"); !slices.Equal(got, []string{"/f/z/ready", "/f/z/ready"}) {
 			t.Errorf("the calls were for %q", got)
 		}
-		if backlog := s.stats("f").Backlog; backlog != 300 {
+		if backlog := s.Stats("f").Backlog; backlog != 300 {
 			t.Errorf("%d events wait for 300 files", backlog)
 		}
 	})
@@ -180,8 +181,8 @@ func TestScheduledPassEndsWithItsGlob(t *testing.T) {
 
 		s.deploy("f", "//wake:every 1h /right/**\n"+handle)
 		time.Sleep(time.Minute)
-		if n := len(s.runs("f")); n < 5 || n > 10 || s.stats("f").Backlog != 0 {
-			t.Errorf("%d calls: %+v", n, s.stats("f"))
+		if n := len(s.runs("f")); n < 5 || n > 10 || s.Stats("f").Backlog != 0 {
+			t.Errorf("%d calls: %+v", n, s.Stats("f"))
 		}
 	})
 }
@@ -191,12 +192,12 @@ func TestBacklogMeetsNarrowerRules(t *testing.T) {
 	onStage(t, takesASecond, func(t *testing.T, s *stage) {
 		named := s.oldFiles("/named", 1)
 		s.deploy("f", "//wake:on arrive /in/*\n//wake:settle 1h\n"+handle)
-		s.write("/in/a.old", "x")
-		s.write("/in/b.txt", "x")
+		s.Write("/in/a.old", "x")
+		s.Write("/in/b.txt", "x")
 		scheduled := fs.Event{Type: fs.EventArrive, Path: named[0], Pass: 2, Selector: fs.ByRule}
 
 		s.deploy("f", "//wake:on arrive /in/*.old\n"+handle)
-		_, err := s.meta.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.Enqueue{Trigger: "f", Event: scheduled}}}, fs.Committed)
+		_, err := s.Meta.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.Enqueue{Trigger: "f", Event: scheduled}}}, fs.Committed)
 		must(t, err)
 		time.Sleep(2 * time.Hour)
 		s.runOver("f", "/named/**")
@@ -205,8 +206,8 @@ func TestBacklogMeetsNarrowerRules(t *testing.T) {
 		if n := s.d.Unselected(s.trigger("f")); n != 2 {
 			t.Errorf("%d events count as dropped", n)
 		}
-		if got, want := s.pathsOfRuns("f"), []string{"/in/a.old", named[0]}; !slices.Equal(got, want) || s.stats("f").Backlog != 0 {
-			t.Errorf("the calls were for %q, want %q; %+v", got, want, s.stats("f"))
+		if got, want := s.pathsOfRuns("f"), []string{"/in/a.old", named[0]}; !slices.Equal(got, want) || s.Stats("f").Backlog != 0 {
+			t.Errorf("the calls were for %q, want %q; %+v", got, want, s.Stats("f"))
 		}
 	})
 }
@@ -222,7 +223,7 @@ func TestPostponedFilesDelayOnlyThemselves(t *testing.T) {
 		s.oldFiles("/f/a", 200)
 		s.oldFiles("/f/b", 3)
 		time.Sleep(15 * time.Minute)
-		if stats := s.stats("f"); stats.Done != 3 || stats.Backlog != 200 {
+		if stats := s.Stats("f"); stats.Done != 3 || stats.Backlog != 200 {
 			t.Errorf("%+v", stats)
 		}
 	})
@@ -246,7 +247,7 @@ func TestFileHasOneLetterForAllPasses(t *testing.T) {
 		return worker.Outcome{Result: worker.Failed, Reason: "bad", Permanent: true}
 	}
 	withRule(t, "ready /f/*\n//wake:every 1m /f/*", play, func(t *testing.T, s *stage) {
-		s.write("/f/a", "x")
+		s.Write("/f/a", "x")
 		time.Sleep(150 * time.Second)
 		s.newLeader()
 		time.Sleep(time.Minute)
@@ -267,7 +268,7 @@ func TestPassOverFolders(t *testing.T) {
 		s.runOver("f", "/runs/*/**/*")
 		time.Sleep(5500 * time.Millisecond)
 
-		s.write("/runs/new/1", "x")
+		s.Write("/runs/new/1", "x")
 		time.Sleep(10 * time.Second)
 		ended, err := s.d.CancelPasses(t.Context(), "f", "")
 		if err != nil || len(ended) != 1 || ended[0].Canceled != 2*191 {
@@ -302,14 +303,14 @@ func TestRetryOfAPassMeetsNarrowerRules(t *testing.T) {
 		return worker.Outcome{Result: worker.Failed, Reason: "bad", Permanent: true}
 	}
 	onStage(t, play, func(t *testing.T, s *stage) {
-		s.write("/in/a", "x")
-		s.write("/out/b", "x")
+		s.Write("/in/a", "x")
+		s.Write("/out/b", "x")
 		s.deploy("f", "//wake:on ready /in/*\n"+handle)
 		s.runOver("f", "/*/?")
 		time.Sleep(time.Minute)
 
 		s.deploy("f", "//wake:on ready /in/*.old\n"+handle)
-		s.do(&fs.Requeue{IDs: []fs.InvocationID{s.letters()[0].ID, s.letters()[1].ID}})
+		s.Do(&fs.Requeue{IDs: []fs.InvocationID{s.letters()[0].ID, s.letters()[1].ID}})
 		s.d.Requeued("f")
 		time.Sleep(time.Minute)
 		if again := s.pathsOfRuns("f")[2:]; !slices.Equal(again, []string{"/out/b"}) {
@@ -320,8 +321,8 @@ func TestRetryOfAPassMeetsNarrowerRules(t *testing.T) {
 
 func TestCanceledPassLeavesANewPart(t *testing.T) {
 	onStage(t, takesASecond, func(t *testing.T, s *stage) {
-		s.write("/runs/a/1", "x")
-		s.write("/runs/a/2.part", "x")
+		s.Write("/runs/a/1", "x")
+		s.Write("/runs/a/2.part", "x")
 		s.deploy("f", "//wake:on ready /runs/*/\n//wake:settle 5s\n"+handle)
 		s.runOver("f", "/runs/*/**/*")
 		s.move("/runs/a/2.part", "/runs/a/2")
@@ -365,7 +366,7 @@ func TestOneScheduledRunWaits(t *testing.T) {
 		if !slices.Equal(seconds, []int{1, 2, 22, 23, 24}) {
 			t.Errorf("it has run for the seconds %v", seconds)
 		}
-		skips, _ := s.out.Since(0, func(e *funcapi.Entry) bool { return e.Result == funcapi.ResultSkipped })
+		skips, _ := s.Out.Since(0, func(e *funcapi.Entry) bool { return e.Result == funcapi.ResultSkipped })
 		if len(skips) != 1 || !strings.Contains(skips[0].Error, "skipped until") {
 			t.Errorf("the log has %+v", skips)
 		}
@@ -393,7 +394,7 @@ func pages(last int) func(*scene) worker.Outcome {
 
 func TestSteps(t *testing.T) {
 	withRule(t, "ready /f/*", pages(12), func(t *testing.T, s *stage) {
-		s.write("/f/job", "x")
+		s.Write("/f/job", "x")
 		time.Sleep(3500 * time.Millisecond)
 		if got := s.d.Stepping("f"); len(got) != 1 || got[0].Steps != 3 {
 			t.Errorf("it shows %+v", got)
@@ -404,7 +405,7 @@ func TestSteps(t *testing.T) {
 		for _, run := range s.runs("f") {
 			keys[run.host.Key()] = true
 		}
-		if stats := s.stats("f"); len(keys) != 12 || stats.Done != 1 || stats.Backlog+stats.Dead != 0 {
+		if stats := s.Stats("f"); len(keys) != 12 || stats.Done != 1 || stats.Backlog+stats.Dead != 0 {
 			t.Errorf("%d keys; %+v", len(keys), stats)
 		}
 	})
@@ -413,7 +414,7 @@ func TestSteps(t *testing.T) {
 func TestStepsAreCanceledAndResumed(t *testing.T) {
 	for _, between := range []bool{false, true} {
 		withRule(t, "ready /f/*", pages(6), func(t *testing.T, s *stage) {
-			s.write("/f/job", "x")
+			s.Write("/f/job", "x")
 			time.Sleep(2500 * time.Millisecond)
 			cancel := func() {
 				if n, err := s.d.Cancel(t.Context(), "f", nil); n != 1 || err != nil {
@@ -432,7 +433,7 @@ func TestStepsAreCanceledAndResumed(t *testing.T) {
 				s.wantCollected("1", "2")
 			}
 
-			s.do(&fs.Requeue{IDs: []fs.InvocationID{s.letters()[0].ID}})
+			s.Do(&fs.Requeue{IDs: []fs.InvocationID{s.letters()[0].ID}})
 			s.d.Requeued("f")
 			s.wantCollected("1", "2", "3", "4", "5", "6")
 		})
@@ -463,18 +464,18 @@ func TestStepsEndWhenTheirInputChanges(t *testing.T) {
 		after        int
 	}{
 		"its mode":    {"ready /f/*" + own, "", func(s *stage) { s.chmod("/f/a", 0o600) }, 1, 1},
-		"written":     {"ready /f/*" + own, "written again", func(s *stage) { s.write("/f/a", "2") }, 1, 1},
+		"written":     {"ready /f/*" + own, "written again", func(s *stage) { s.Write("/f/a", "2") }, 1, 1},
 		"removed":     {"ready /f/*" + own, "moved or removed", func(s *stage) { s.remove("/f/a") }, 0, 0},
-		"under close": {"close /f/*" + own, "written again", func(s *stage) { s.write("/f/a", "2") }, 1, 2},
-		"in a pass":   {"ready /other/*", "written again", func(s *stage) { s.write("/f/a", "2") }, 0, 1},
-		"its mate":    {"ready /f/a\n//wake:needs {name}.b" + own, "arrived again", func(s *stage) { s.write("/f/a.b", "2") }, 1, 1},
+		"under close": {"close /f/*" + own, "written again", func(s *stage) { s.Write("/f/a", "2") }, 1, 2},
+		"in a pass":   {"ready /other/*", "written again", func(s *stage) { s.Write("/f/a", "2") }, 0, 1},
+		"its mate":    {"ready /f/a\n//wake:needs {name}.b" + own, "arrived again", func(s *stage) { s.Write("/f/a.b", "2") }, 1, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRule(t, tt.rule, imports, func(t *testing.T, s *stage) {
 				if strings.Contains(tt.rule, "needs") {
-					s.write("/f/a.b", "1")
+					s.Write("/f/a.b", "1")
 				}
-				s.write("/f/a", "1")
+				s.Write("/f/a", "1")
 				if name == "in a pass" {
 					s.runOver("f", "/f/*")
 				}
@@ -490,10 +491,10 @@ func TestStepsEndWhenTheirInputChanges(t *testing.T) {
 					results, _ := s.results()
 					t.Fatalf("the log has %s; the dead letters: %+v", results, dead)
 				}
-				s.do(&fs.Requeue{IDs: []fs.InvocationID{dead[0].ID}})
+				s.Do(&fs.Requeue{IDs: []fs.InvocationID{dead[0].ID}})
 				s.d.Requeued("f")
 				s.wantCollected(slices.Repeat([]string{"xxxx"}, tt.after)...)
-				if stats := s.stats("f"); stats.Dead+stats.Backlog != 0 {
+				if stats := s.Stats("f"); stats.Dead+stats.Backlog != 0 {
 					t.Errorf("%+v", stats)
 				}
 			})
@@ -514,21 +515,21 @@ func TestStepsEndWhenTheirFolderChanges(t *testing.T) {
 		change     func(s *stage)
 		done, dead uint64
 	}{
-		"a visitor":   {func(s *stage) { s.write("/f/a/.DS_Store", "x") }, 1, 0},
+		"a visitor":   {func(s *stage) { s.Write("/f/a/.DS_Store", "x") }, 1, 0},
 		"a removal":   {func(s *stage) { s.remove("/f/a/1") }, 0, 1},
 		"a move":      {func(s *stage) { s.move("/f/a/1", "/1") }, 0, 1},
-		"a late file": {func(s *stage) { s.write("/f/a/3", "x") }, 1, 1},
+		"a late file": {func(s *stage) { s.Write("/f/a/3", "x") }, 1, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRule(t, "ready /f/*/\n//wake:settle 1s", play, func(t *testing.T, s *stage) {
-				s.write("/f/a/1", "x")
-				s.write("/f/a/2", "x")
+				s.Write("/f/a/1", "x")
+				s.Write("/f/a/2", "x")
 				time.Sleep(3500 * time.Millisecond)
 				tt.change(s)
 
 				time.Sleep(time.Minute)
 				s.wantStats("f", tt.done, tt.dead, tt.dead, 0)
-				if note, err := s.meta.Note(t.Context(), fs.StepsNote("f", "/f/a")); len(note) > 0 || err != nil {
+				if note, err := s.Meta.Note(t.Context(), fs.StepsNote("f", "/f/a")); len(note) > 0 || err != nil {
 					t.Errorf("the note is left: %q, %v", note, err)
 				}
 			})
@@ -549,9 +550,9 @@ func TestStepsGoOnOverTheFunctionsOwnFile(t *testing.T) {
 		return errors.Join(c.WriteFile("/steps", []byte(done+"x")), c.Again())
 	})
 	withRule(t, "ready /f/*", play, func(t *testing.T, s *stage) {
-		s.write("/f/a", "x")
+		s.Write("/f/a", "x")
 		time.Sleep(2500 * time.Millisecond)
-		s.write("/f/b", "x")
+		s.Write("/f/b", "x")
 		time.Sleep(time.Minute)
 		s.wantStats("f", 4, 0, 0, 0)
 	})
@@ -559,7 +560,7 @@ func TestStepsGoOnOverTheFunctionsOwnFile(t *testing.T) {
 
 func TestStepsNeedASingleEvent(t *testing.T) {
 	withRule(t, "ready /f/*\n//wake:batch 5 1s", pages(6), func(t *testing.T, s *stage) {
-		s.write("/f/job", "x")
+		s.Write("/f/job", "x")
 		s.wantCollected()
 		if dead := s.letters(); len(dead) != 1 || !strings.Contains(dead[0].Error, "needs Handle") {
 			t.Errorf("the dead letters: %+v", dead)

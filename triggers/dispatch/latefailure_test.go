@@ -22,7 +22,7 @@ type interruptedPool struct {
 }
 
 func (p *interruptedPool) InvokeBatch(
-	ctx context.Context, prog *script.Program, events []wake.Event, attempt int, b wake.Budget, h wake.Host,
+	ctx context.Context, prog *script.Program, events []wake.Event, attempt int, b wake.Budget, h worker.Host,
 ) (worker.Outcome, error) {
 	p.once.Do(p.interrupt)
 	return p.recordingPool.InvokeBatch(ctx, prog, events, attempt, b, h)
@@ -33,15 +33,15 @@ func TestLateFailureKeepsTheOrder(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		pool := new(interruptedPool)
 		c := newClusterWith(t, pool)
-		c.keepAlive()
+		c.KeepAlive()
 		c.deploy("f", "//wake:on arrive /in/*\n"+handle)
-		c.write("/in/a", "1")
-		queued, err := c.meta.Waiting(t.Context(), "f", 0, 1, false)
+		c.Write("/in/a", "1")
+		queued, err := c.Meta.Waiting(t.Context(), "f", 0, 1, false)
 		must(t, err)
 
 		pool.interrupt = func() {
-			c.do(&fs.Fail{ID: queued[0].ID, Report: fs.Report{Error: "no"}})
-			c.write("/in/a", "22")
+			c.Do(&fs.Fail{ID: queued[0].ID, Report: fs.Report{Error: "no"}})
+			c.Write("/in/a", "22")
 		}
 		c.run()
 

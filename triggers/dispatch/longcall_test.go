@@ -39,7 +39,7 @@ func hereAndElsewhere(t *testing.T, play func(*scene) worker.Outcome, test func(
 
 // results returns the results of the calls in the log, and the last entry.
 func (s *stage) results() (results string, last funcapi.Entry) {
-	list, _ := s.out.Since(0, func(e *funcapi.Entry) bool { return e.Invocation != 0 })
+	list, _ := s.Out.Since(0, func(e *funcapi.Entry) bool { return e.Invocation != 0 })
 	for _, last = range list {
 		results += last.Result + " "
 	}
@@ -47,8 +47,8 @@ func (s *stage) results() (results string, last funcapi.Entry) {
 }
 
 func (s *stage) waiting() []fs.Invocation {
-	list, err := s.meta.Waiting(s.t.Context(), "", 0, 100, false)
-	must(s.t, err)
+	list, err := s.Meta.Waiting(s.T.Context(), "", 0, 100, false)
+	must(s.T, err)
 	return list
 }
 
@@ -82,7 +82,7 @@ func TestRetryAfterUsesNoAttempt(t *testing.T) {
 		if results, _ := s.results(); results != "postponed postponed postponed postponed done" {
 			t.Error(results)
 		}
-		if pace, _ := s.out.Pace("f"); pace.Used.Woken != 1 {
+		if pace, _ := s.Out.Pace("f"); pace.Used.Woken != 1 {
 			t.Errorf("%+v", pace)
 		}
 	}, "//wake:attempts 1")
@@ -103,7 +103,7 @@ func TestPermanentFailure(t *testing.T) {
 		s.function("batch", "//wake:batch 10 1s")
 		s.arrive("batch", 10)
 		time.Sleep(time.Minute)
-		if got := s.stats("batch"); got.Done != 9 || got.Dead != 1 {
+		if got := s.Stats("batch"); got.Done != 9 || got.Dead != 1 {
 			t.Errorf("%+v", got)
 		}
 	})
@@ -152,10 +152,10 @@ func TestLastLineAndCancel(t *testing.T) {
 		}
 		time.Sleep(2 * time.Minute)
 		s.wantStats("f", 0, 3, 3, 0)
-		if _, err := s.meta.Lookup(t.Context(), fs.RootIno, "result-0"); fs.KindOf(err) != fs.KindNotFound || len(s.runs("f")) != 3 {
+		if _, err := s.Meta.Lookup(t.Context(), fs.RootIno, "result-0"); fs.KindOf(err) != fs.KindNotFound || len(s.runs("f")) != 3 {
 			t.Errorf("%d runs; the result of the first: %v", len(s.runs("f")), err)
 		}
-		s.do(&fs.Requeue{IDs: []fs.InvocationID{events[0].ID}})
+		s.Do(&fs.Requeue{IDs: []fs.InvocationID{events[0].ID}})
 		time.Sleep(2 * time.Minute)
 		s.wantStats("f", 1, 3, 2, 0)
 	}, "//wake:concurrency 2")
@@ -201,7 +201,7 @@ func TestDroppedCallStops(t *testing.T) {
 	hereAndElsewhere(t, transcode, func(t *testing.T, s *stage, _ string) {
 		s.arrive("f", 1)
 		time.Sleep(10 * time.Second)
-		s.do(&fs.Requeue{IDs: []fs.InvocationID{s.waiting()[0].ID}, Drop: true})
+		s.Do(&fs.Requeue{IDs: []fs.InvocationID{s.waiting()[0].ID}, Drop: true})
 		time.Sleep(run.CheckEvery + time.Second)
 		s.wantRunning("f", "")
 		if results, _ := s.results(); results != "dropped" {
@@ -211,9 +211,9 @@ func TestDroppedCallStops(t *testing.T) {
 }
 
 func (s *stage) chmod(name string, mode uint32) {
-	a, err := s.files.Resolve(s.t.Context(), name, true)
-	must(s.t, err)
-	s.do(&fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: mode})
+	a, err := s.Files.Resolve(s.T.Context(), name, true)
+	must(s.T, err)
+	s.Do(&fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: mode})
 }
 
 // A long call starts over soon after its input has changed. If the input never rests, the third
@@ -313,7 +313,7 @@ func converting(t *testing.T, name string, files, wantRuns int, meanwhile func(s
 			t.Errorf("%d runs, want %d", got, wantRuns)
 		}
 		for i := range files {
-			if _, err := s.files.Resolve(t.Context(), fmt.Sprint("/out/deep/", i), true); err != nil {
+			if _, err := s.Files.Resolve(t.Context(), fmt.Sprint("/out/deep/", i), true); err != nil {
 				t.Error(err)
 			}
 		}
@@ -327,8 +327,8 @@ func TestLongCallsShareNewFolder(t *testing.T) {
 	}
 	t.Run("another's folder", func(t *testing.T) {
 		converting(t, "early", 1, 2, func(s *stage) {
-			_, err := s.files.MkdirAll(s.t.Context(), &fs.Cred{UID: ada}, "/out", 0o755)
-			must(s.t, err)
+			_, err := s.Files.MkdirAll(s.T.Context(), &fs.Cred{UID: ada}, "/out", 0o755)
+			must(s.T, err)
 		})
 	})
 }
@@ -354,9 +354,9 @@ func TestLongCallAndHarmlessChanges(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			converting(t, tt.function, 1, tt.runs, func(s *stage) {
-				a, err := s.files.Resolve(s.t.Context(), "/"+tt.function+"/0", true)
-				must(s.t, err)
-				s.do(tt.change(a.Ino))
+				a, err := s.Files.Resolve(s.T.Context(), "/"+tt.function+"/0", true)
+				must(s.T, err)
+				s.Do(tt.change(a.Ino))
 			})
 		})
 	}
@@ -371,12 +371,12 @@ func TestDeadLetterOfEarlierContentIsDropped(t *testing.T) {
 	}
 	hereAndElsewhere(t, play, func(t *testing.T, s *stage, _ string) {
 		for round := range uint64(2) { // before and after the dispatcher has read the dead letters
-			s.write(fmt.Sprint("/f/other", round), "x")
-			s.write("/f/upload", "x")
+			s.Write(fmt.Sprint("/f/other", round), "x")
+			s.Write("/f/upload", "x")
 			time.Sleep(time.Minute)
-			s.write("/f/upload", "xx")
+			s.Write("/f/upload", "xx")
 			time.Sleep(time.Minute)
-			if got := s.stats("f"); got.Done != round+1 || got.Dead != round+1 {
+			if got := s.Stats("f"); got.Done != round+1 || got.Dead != round+1 {
 				t.Errorf("round %d: %+v", round, got)
 			}
 		}

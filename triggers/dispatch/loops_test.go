@@ -40,10 +40,10 @@ func TestLoopIsStoppedAsAWhole(t *testing.T) {
 			return 0
 		}
 		onStage(t, unpacking(members), func(t *testing.T, s *stage) {
-			s.write("/f/other", "")
+			s.Write("/f/other", "")
 			s.deploy("f", "//wake:on create /f/*\n//wake:concurrency 3\n"+handle)
-			s.write("/f/archive", "") // wide, and one member is as deep as allowed
-			s.write("/f/loop", "")
+			s.Write("/f/archive", "") // wide, and one member is as deep as allowed
+			s.Write("/f/loop", "")
 			time.Sleep(time.Minute)
 
 			calls := map[string]int{}
@@ -56,14 +56,14 @@ func TestLoopIsStoppedAsAWhole(t *testing.T) {
 				t.Errorf("calls with %d results each: %v", results, calls)
 			}
 
-			dead, err := s.meta.DeadLetters(t.Context(), "f", 0, 1000)
+			dead, err := s.Meta.DeadLetters(t.Context(), "f", 0, 1000)
 			must(t, err)
 			for _, inv := range dead {
 				if !strings.HasPrefix(inv.Event.Path, "/f/loop") || !strings.HasPrefix(inv.Error, "trigger cycle f → f") {
 					t.Errorf("%+v", inv)
 				}
 			}
-			if st := s.stats("f"); len(dead) == 0 || st.Backlog != 0 || st.Done+st.Dead != st.Queued {
+			if st := s.Stats("f"); len(dead) == 0 || st.Backlog != 0 || st.Done+st.Dead != st.Queued {
 				t.Errorf("%d dead letters; %+v", len(dead), st)
 			}
 		})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -37,15 +38,15 @@ var gathers = each(func(c *wake.Context, e wake.Event) error {
 
 func TestMateComesLate(t *testing.T) {
 	withRule(t, "ready /in/*.a\n//wake:needs {stem}.b", joins, func(t *testing.T, s *stage) {
-		s.write("/in/x.a", "a")
+		s.Write("/in/x.a", "a")
 		s.wantCollected()
 		s.wantReasons(`it waits for "/in/x.b" to arrive`)
 
-		w := s.open("/in/x.b").add("1")
+		w := s.Open("/in/x.b").Add("1")
 		s.wantCollected()
 		s.wantReasons(`it waits until "/in/x.b" is closed`)
 
-		w.kill()
+		w.Kill()
 		s.wantCollected()
 
 		// The mate has arrived, so this is a new event.
@@ -54,7 +55,7 @@ func TestMateComesLate(t *testing.T) {
 			t.Errorf("it has waited for %v: %s", waited, reason)
 		}
 
-		s.open("/in/x.b").add("2").close()
+		s.Open("/in/x.b").Add("2").Close()
 		s.wantCollected("a12")
 		if reason, _ := s.longestWait("f"); len(s.runs("f")) != 1 || reason != "" {
 			t.Errorf("after %d runs: %q", len(s.runs("f")), reason)
@@ -75,7 +76,7 @@ func TestWaitForMateEndsWithItsReason(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			play := each(func(c *wake.Context, _ wake.Event) error { return c.WriteFile("/in/d/x.b", nil) })
 			withRule(t, "ready /in/**/*.a\n//wake:needs {stem}.b", play, func(t *testing.T, s *stage) {
-				s.write("/in/d/x.a", "a")
+				s.Write("/in/d/x.a", "a")
 				time.Sleep(10 * time.Second)
 				s.wantReasons(`it waits for "/in/d/x.b" to arrive`)
 
@@ -89,20 +90,22 @@ func TestWaitForMateEndsWithItsReason(t *testing.T) {
 
 func TestMarkerWaitsForItsFolder(t *testing.T) {
 	withRule(t, "ready /runs/*/done\n//wake:needs .", gathers, func(t *testing.T, s *stage) {
-		w := s.open("/runs/1/lane/data").add("1")
-		s.write("/runs/1/done", "")
+		w := s.Open("/runs/1/lane/data").Add("1")
+		s.Write("/runs/1/done", "")
 		s.wantCollected()
 		s.wantReasons(`it waits until "/runs/1/lane/data" is closed`)
 
-		w.add("2").close()
+		w.Add("2").Close()
 		s.wantCollected("12")
 	})
 }
 
 func TestMateOutsideConfinement(t *testing.T) {
 	withRule(t, "ready /in/*.a\n//wake:needs {stem}.b\n//wake:allow write /in", joins, func(t *testing.T, s *stage) {
-		s.asRoot(func(w world, _ *host.Host) { must(t, errors.Join(w.MkdirAll("/in"), w.Symlink("/secret", "/in/x.b"))) })
-		s.write("/in/x.a", "a")
+		s.AsRoot(func(w testcluster.World, _ *host.Host) {
+			must(t, errors.Join(w.MkdirAll("/in"), w.Symlink("/secret", "/in/x.b")))
+		})
+		s.Write("/in/x.a", "a")
 		time.Sleep(time.Minute)
 		if list := s.letters(); len(list) != 1 || !strings.Contains(list[0].Error, "//wake:allow read") {
 			t.Errorf("the dead letters are %+v", list)
@@ -112,7 +115,7 @@ func TestMateOutsideConfinement(t *testing.T) {
 
 func TestMissedMateIsNamed(t *testing.T) {
 	withRule(t, "ready /in/*.a", joins, func(t *testing.T, s *stage) {
-		s.write("/in/x.a", "a")
+		s.Write("/in/x.a", "a")
 		time.Sleep(time.Minute)
 		if _, e := s.results(); !strings.HasSuffix(e.Error, `add //wake:needs "{stem}.b"`) {
 			t.Errorf("the error is %q", e.Error)
@@ -122,15 +125,15 @@ func TestMissedMateIsNamed(t *testing.T) {
 
 func TestCallWaitsForWhatItReads(t *testing.T) {
 	withRule(t, "ready /in/*.a", joins, func(t *testing.T, s *stage) {
-		w := s.open("/in/x.b")
-		s.write("/in/x.a", "a")
+		w := s.Open("/in/x.b")
+		s.Write("/in/x.a", "a")
 		for _, part := range []string{"1", "2"} {
-			w.add(part)
+			w.Add(part)
 			s.wantCollected()
 			s.wantReasons(`it waits until "/in/x.b" is closed`)
 		}
 
-		w.close()
+		w.Close()
 		s.wantCollected("a12")
 		s.wantStats("f", 1, 0, 0, 0)
 		if results, _ := s.results(); results != "postponed done" {
@@ -141,9 +144,9 @@ func TestCallWaitsForWhatItReads(t *testing.T) {
 
 func TestUnfinishedFileHoldsUpNoBatch(t *testing.T) {
 	withRule(t, "ready,rename /in/*\n//wake:batch 10 1s", copies, func(t *testing.T, s *stage) {
-		s.open("/a").add("half").kill()
+		s.Open("/a").Add("half").Kill()
 		s.move("/a", "/in/a")
-		s.write("/in/b", "b")
+		s.Write("/in/b", "b")
 		s.wantCollected("b")
 	})
 }
@@ -151,18 +154,18 @@ func TestUnfinishedFileHoldsUpNoBatch(t *testing.T) {
 func TestOpenFilesThatAreRead(t *testing.T) {
 	for name, tt := range map[string]struct {
 		event string
-		begin func(w *writer)
+		begin func(w *testcluster.Writer)
 	}{
-		"any, under arrive": {"arrive", func(w *writer) { w.add("half") }},
-		"a database":        {"ready", func(w *writer) { w.add(sqliteMagic) }},
-		"a log": {"ready", func(w *writer) {
-			w.c.do(&fs.Commit{Ino: w.ino, Append: true, Extents: []fs.Extent{{Len: 1, Inline: []byte("x")}}})
+		"any, under arrive": {"arrive", func(w *testcluster.Writer) { w.Add("half") }},
+		"a database":        {"ready", func(w *testcluster.Writer) { w.Add(sqliteMagic) }},
+		"a log": {"ready", func(w *testcluster.Writer) {
+			w.Cluster.Do(&fs.Commit{Ino: w.Ino, Append: true, Extents: []fs.Extent{{Len: 1, Inline: []byte("x")}}})
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRule(t, tt.event+" /in/*.a", joins, func(t *testing.T, s *stage) {
-				tt.begin(s.open("/in/x.b"))
-				s.write("/in/x.a", "a")
+				tt.begin(s.Open("/in/x.b"))
+				s.Write("/in/x.a", "a")
 				time.Sleep(10 * time.Second)
 				s.wantStats("f", 1, 0, 0, 0)
 			})
@@ -172,12 +175,12 @@ func TestOpenFilesThatAreRead(t *testing.T) {
 
 func TestListingOmitsLaterUploads(t *testing.T) {
 	withRule(t, "ready /in/*.a", gathers, func(t *testing.T, s *stage) {
-		earlier := s.open("/in/earlier").add("1")
-		s.write("/in/x.a", "a")
+		earlier := s.Open("/in/earlier").Add("1")
+		s.Write("/in/x.a", "a")
 		s.wantCollected()
 
-		s.open("/in/later").add("half")
-		earlier.add("2").close()
+		s.Open("/in/later").Add("half")
+		earlier.Add("2").Close()
 		s.wantCollected("12a")
 	})
 }
@@ -205,26 +208,26 @@ func TestWaitsForMatesCostNothing(t *testing.T) {
 		o.Meta = viewCounter{o.Meta, &views}
 		o.Window = 4
 		c.d = NewDispatcher(o)
-		c.keepAlive()
+		c.KeepAlive()
 		c.deploy("f", "//wake:on ready /in/*.a\n//wake:needs {stem}.b\n"+handle)
 		c.run()
 
 		for i := range events {
-			c.write(fmt.Sprintf("/in/%d.a", i), "a")
+			c.Write(fmt.Sprintf("/in/%d.a", i), "a")
 		}
 		time.Sleep(time.Second)
 		views.Store(0)
-		c.write("/in/unrelated", "x")
+		c.Write("/in/unrelated", "x")
 		time.Sleep(time.Minute)
 		if views.Load() != 0 {
 			t.Errorf("%d views were opened for events that wait", views.Load())
 		}
 
 		for i := events - 1; i >= 0; i-- {
-			c.write(fmt.Sprintf("/in/%d.b", i), "b")
+			c.Write(fmt.Sprintf("/in/%d.b", i), "b")
 		}
-		c.until("all have run", c.ended("f", events))
-		c.stop()
+		c.Until("all have run", c.Ended("f", events))
+		c.Stop()
 		if len(pool.calls) != events {
 			t.Errorf("%d calls for %d pairs", len(pool.calls), events)
 		}

@@ -18,7 +18,7 @@ import (
 type writingPool struct{ recordingPool }
 
 func (*writingPool) InvokeBatch(
-	_ context.Context, _ *script.Program, _ []wake.Event, _ int, budget wake.Budget, host wake.Host,
+	_ context.Context, _ *script.Program, _ []wake.Event, _ int, budget wake.Budget, host worker.Host,
 ) (worker.Outcome, error) {
 	began := time.Now()
 	c := wake.NewContext(host, wake.Invocation{Budget: budget, Started: began})
@@ -56,26 +56,26 @@ func TestOutageUsesNoAttempt(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(writingPool))
-		disk := &remoteDisk{ShardStore: c.disks.(servers)[1]}
+		disk := &remoteDisk{ShardStore: c.Disks[1]}
 		disk.down.Store(true)
-		c.disks.(servers)[1] = disk
+		c.Disks[1] = disk
 		c.d.o.Stripes.Patient.Store(true)
-		c.keepAlive()
+		c.KeepAlive()
 		c.deploy("t", "//wake:on arrive /in/*\n//wake:attempts 1\n"+handle)
 		c.run()
-		c.write("/in/a", "x")
+		c.Write("/in/a", "x")
 		time.Sleep(5 * time.Minute)
 		disk.down.Store(false)
-		c.until("the event is handled", func() error {
+		c.Until("the event is handled", func() error {
 			st, err := disk.Status(t.Context())
 			if err == nil {
-				_, err = c.meta.ReportStatus(t.Context(), []fs.ServerStatus{st})
+				_, err = c.Meta.ReportStatus(t.Context(), []fs.ServerStatus{st})
 			}
-			return errors.Join(err, c.ended("t", 1)())
+			return errors.Join(err, c.Ended("t", 1)())
 		})
-		if s := c.stats("t"); s.Done != 1 || s.Failed != 0 {
+		if s := c.Stats("t"); s.Done != 1 || s.Failed != 0 {
 			t.Errorf("%+v", s)
 		}
-		c.stop()
+		c.Stop()
 	})
 }

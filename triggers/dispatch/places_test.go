@@ -61,7 +61,7 @@ type stagePool struct {
 }
 
 func (p stagePool) InvokeBatch(
-	ctx context.Context, prog *script.Program, events []wake.Event, attempt int, _ wake.Budget, host wake.Host,
+	ctx context.Context, prog *script.Program, events []wake.Event, attempt int, _ wake.Budget, host worker.Host,
 ) (worker.Outcome, error) {
 	s := &scene{
 		ctx: ctx, node: p.node, trigger: prog.Spec.Name, events: events, attempt: attempt, host: host.(*run.LiveHost),
@@ -91,7 +91,7 @@ func onStage(t *testing.T, play func(*scene) worker.Outcome, test func(t *testin
 			return 1
 		}
 		s.d = NewDispatcher(o)
-		s.keepAlive()
+		s.KeepAlive()
 		s.run()
 		go func() {
 			for fs.Sleep(t.Context(), time.Second) == nil {
@@ -102,13 +102,13 @@ func onStage(t *testing.T, play func(*scene) worker.Outcome, test func(t *testin
 			}
 		}()
 		test(t, s)
-		s.stop()
+		s.Stop()
 	})
 }
 
 // newLeader replaces the dispatcher, as after a failover.
 func (s *stage) newLeader() {
-	s.stop()
+	s.Stop()
 	s.mu.Lock()
 	s.d = NewDispatcher(s.d.o)
 	s.mu.Unlock()
@@ -131,15 +131,15 @@ func (s *stage) install(node string, programs ...string) {
 
 // join adds a node with four slots, and waits until the leader knows it.
 func (s *stage) join(node string, programs ...string) {
-	session, err := s.home.OpenSession(s.t.Context(), node)
-	must(s.t, err)
+	session, err := s.Home.OpenSession(s.T.Context(), node)
+	must(s.T, err)
 	go func() {
-		for fs.Sleep(s.t.Context(), 5*time.Second) == nil {
-			_ = client.KeepSessionAlive(s.t.Context(), session) // a lost session fails the test elsewhere
+		for fs.Sleep(s.T.Context(), 5*time.Second) == nil {
+			_ = client.KeepSessionAlive(s.T.Context(), session) // a lost session fails the test elsewhere
 		}
 	}()
 	r := run.NewRunner(run.Options{
-		Meta: session, Stripes: s.d.o.Stripes, Clock: s.clock, Workers: 4, Runnable: s.runnableOn(node),
+		Meta: session, Stripes: s.d.o.Stripes, Clock: s.Clock, Workers: 4, Runnable: s.runnableOn(node),
 		Pool: stagePool{stage: s, node: node}, Secrets: s.d.o.Secrets, HTTP: s.d.o.HTTP,
 	})
 	s.install(node, programs...)
@@ -157,7 +157,7 @@ func (s *stage) function(name string, directives ...string) {
 // arrive creates n files for a function.
 func (s *stage) arrive(function string, n int) {
 	for i := range n {
-		s.write(fmt.Sprintf("/%s/%d", function, i), "x")
+		s.Write(fmt.Sprintf("/%s/%d", function, i), "x")
 	}
 }
 
@@ -170,7 +170,7 @@ func (s *stage) runs(function string) []*scene {
 
 // wantRunning checks the nodes on which a function is running, one letter for each call.
 func (s *stage) wantRunning(function, want string) {
-	s.t.Helper()
+	s.T.Helper()
 	var nodes []string
 	for _, x := range s.runs(function) {
 		if !x.ended.Load() {
@@ -179,14 +179,14 @@ func (s *stage) wantRunning(function, want string) {
 	}
 	slices.Sort(nodes)
 	if strings.Join(nodes, "") != want {
-		s.t.Errorf("%s is running on %q, want %q", function, strings.Join(nodes, ""), want)
+		s.T.Errorf("%s is running on %q, want %q", function, strings.Join(nodes, ""), want)
 	}
 }
 
 func (s *stage) wantStats(function string, done, failed, dead, backlog uint64) {
-	s.t.Helper()
-	if got := s.stats(function); got.Done != done || got.Failed != failed || got.Dead != dead || got.Backlog != backlog {
-		s.t.Errorf("%s: %+v, want %d done, %d failed, %d dead, %d waiting", function, got, done, failed, dead, backlog)
+	s.T.Helper()
+	if got := s.Stats(function); got.Done != done || got.Failed != failed || got.Dead != dead || got.Backlog != backlog {
+		s.T.Errorf("%s: %+v, want %d done, %d failed, %d dead, %d waiting", function, got, done, failed, dead, backlog)
 	}
 }
 
@@ -390,7 +390,7 @@ func TestPreviewOnANodeWithThePrograms(t *testing.T) {
 	}
 	onStage(t, write, func(t *testing.T, s *stage) {
 		s.function("video", "//wake:allow run ffmpeg")
-		list, err := s.meta.Triggers(t.Context())
+		list, err := s.Meta.Triggers(t.Context())
 		must(t, err)
 		preview := func() (funcapi.Entry, error) {
 			return s.d.Preview(t.Context(), &list[0], fs.Event{Type: fs.EventArrive})
@@ -402,7 +402,7 @@ func TestPreviewOnANodeWithThePrograms(t *testing.T) {
 		if e, err := preview(); err != nil || e.Result != "done" || e.Node != "b" || !slices.Contains(e.Effects, "create made") {
 			t.Errorf("%+v, %v", e, err)
 		}
-		src, err := s.meta.TriggerSource(t.Context(), "video", list[0].Version)
+		src, err := s.Meta.TriggerSource(t.Context(), "video", list[0].Version)
 		must(t, err)
 		files := map[string]string{"draft.go": string(src) + "// not saved\n"}
 		prog, err := script.Compile("draft", files)
@@ -414,7 +414,7 @@ func TestPreviewOnANodeWithThePrograms(t *testing.T) {
 		if files := e.Previewed; len(files) != 1 || files[0].Path != "/made" {
 			t.Errorf("the other node has sent the files %+v", files)
 		}
-		if _, err := s.meta.Lookup(t.Context(), fs.RootIno, "made"); fs.KindOf(err) != fs.KindNotFound {
+		if _, err := s.Meta.Lookup(t.Context(), fs.RootIno, "made"); fs.KindOf(err) != fs.KindNotFound {
 			t.Errorf("the preview has had an effect: %v", err)
 		}
 	})
@@ -437,7 +437,7 @@ func TestFailureAfterAConflictOnAnotherNodeUsesNoAttempt(t *testing.T) {
 		s.arrive("video", 1)
 		time.Sleep(time.Second / 2)
 		s.wantRunning("video", "b")
-		s.write("/mate", "x")
+		s.Write("/mate", "x")
 		time.Sleep(time.Minute)
 		s.wantStats("video", 1, 0, 0, 0)
 	})

@@ -34,12 +34,12 @@ func TestLatePollRepeatsNoCall(t *testing.T) {
 		o := c.d.o
 		o.Meta = latePolls{o.Meta, 10 * time.Second}
 		c.d = NewDispatcher(o)
-		c.keepAlive()
+		c.KeepAlive()
 		c.deploy("f", "//wake:on arrive /in/*\n"+handle)
 		c.run()
 		time.Sleep(time.Second)
 
-		c.write("/in/a", "a")
+		c.Write("/in/a", "a")
 		time.AfterFunc(time.Second, func() {
 			c.d.mu.Lock()
 			defer c.d.mu.Unlock()

@@ -31,27 +31,27 @@ func TestPostponedEvents(t *testing.T) {
 	onStage(t, play, func(t *testing.T, s *stage) {
 		s.deploy("f", "//wake:on ready /in/*\n//wake:batch 10 1s\n"+handle)
 		for _, name := range []string{"done", "deleted", "moved", "rewritten", "archived", "purged", "displaced", "saved"} {
-			s.write("/in/"+name, "1")
+			s.Write("/in/"+name, "1")
 		}
 		time.Sleep(time.Minute)
 
 		s.remove("/in/deleted")
 		s.move("/in/moved", "/moved")
-		s.write("/in/rewritten", "2")
-		s.write("/newer", "2")
+		s.Write("/in/rewritten", "2")
+		s.Write("/newer", "2")
 		s.move("/newer", "/in/archived")
 		s.move("/in/purged", "/purged")
 		s.remove("/purged")
 		s.move("/in/displaced", "/displaced")
-		s.write("/other", "2")
+		s.Write("/other", "2")
 		s.move("/other", "/displaced")
-		s.write("/newer", "2")
+		s.Write("/newer", "2")
 		s.move("/newer", "/in/saved")
 		time.Sleep(time.Minute)
 		s.remove("/in/saved")
 		s.move("/in/archived", "/archived")
-		if paths, _ := s.waitingFor("f"); len(paths) != 10 || s.stats("f").Done != 1 {
-			t.Errorf("%q wait, with the counts %+v", paths, s.stats("f"))
+		if paths, _ := s.waitingFor("f"); len(paths) != 10 || s.Stats("f").Done != 1 {
+			t.Errorf("%q wait, with the counts %+v", paths, s.Stats("f"))
 		}
 
 		time.Sleep(time.Hour)
@@ -62,7 +62,7 @@ func TestPostponedEvents(t *testing.T) {
 			"arrive /in/archived", "arrive /in/archived", "arrive /in/displaced", "arrive /in/moved", "arrive /in/purged",
 			"arrive /in/rewritten", "arrive /in/rewritten", "remove /in/deleted", "remove /in/saved", "remove /in/saved",
 		}
-		if stats := s.stats("f"); !slices.Equal(resumed, want) || stats.Done != 11 || stats.Failed != 0 {
+		if stats := s.Stats("f"); !slices.Equal(resumed, want) || stats.Done != 11 || stats.Failed != 0 {
 			t.Errorf("it has resumed %q, with the counts %+v", resumed, stats)
 		}
 	})
@@ -77,26 +77,26 @@ func TestOverwrittenVersionIsListedAsSkipped(t *testing.T) {
 	}
 
 	for name, overwrite := range map[string]func(*stage){
-		"at once": func(s *stage) { s.write("/in/a", "22") },
+		"at once": func(s *stage) { s.Write("/in/a", "22") },
 		"by a slow writer": func(s *stage) {
-			w := s.open("/in/a").add("2")
+			w := s.Open("/in/a").Add("2")
 			time.Sleep(time.Minute)
-			w.close()
+			w.Close()
 		},
 		"and overtaken by the later arrival": func(s *stage) {
 			time.Sleep(time.Minute)
-			s.write("/in/a", "22")
+			s.Write("/in/a", "22")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onStage(t, play, func(t *testing.T, s *stage) {
 				s.deploy("f", "//wake:on ready /in/*\n//wake:batch 10 1s\n//wake:order none\n"+handle)
-				s.write("/in/a", "1")
+				s.Write("/in/a", "1")
 				overwrite(s)
 				time.Sleep(2 * time.Minute)
 
 				s.wantStats("f", 1, 0, 0, 0)
-				skipped, _ := s.out.Since(0, func(e *funcapi.Entry) bool { return e.Result == funcapi.ResultDropped })
+				skipped, _ := s.Out.Since(0, func(e *funcapi.Entry) bool { return e.Result == funcapi.ResultDropped })
 				if len(skipped) != 1 || !strings.Contains(skipped[0].Error, "this version is skipped") {
 					t.Errorf("the log lists %+v", skipped)
 				}
@@ -113,10 +113,10 @@ func TestPostponeNeedsABatch(t *testing.T) {
 
 	onStage(t, play, func(t *testing.T, s *stage) {
 		s.deploy("f", "//wake:on ready /in/*\n"+handle)
-		s.write("/in/a", "1")
+		s.Write("/in/a", "1")
 		time.Sleep(time.Minute)
 
-		dead, err := s.meta.DeadLetters(t.Context(), "f", 0, 10)
+		dead, err := s.Meta.DeadLetters(t.Context(), "f", 0, 10)
 		if err != nil || len(dead) != 1 || !strings.Contains(dead[0].Error, "it needs //wake:batch") {
 			t.Errorf("the dead letters are %+v: %v", dead, err)
 		}

@@ -31,25 +31,25 @@ func saysItsFile(end worker.Outcome) func(*scene) worker.Outcome {
 }
 
 func (s *stage) registration() *fs.Trigger {
-	all, err := s.meta.Triggers(s.t.Context())
-	must(s.t, err)
+	all, err := s.Meta.Triggers(s.T.Context())
+	must(s.T, err)
 	return &all[0]
 }
 
 // wantProblems lets the calls run, and checks the problems of the only function, as NAME=TEXT.
 func (s *stage) wantProblems(want ...string) []funcapi.Problem {
-	s.t.Helper()
+	s.T.Helper()
 	time.Sleep(20 * time.Second)
 
-	list, err := registry.Problems(s.t.Context(), s.meta, s.registration())
-	must(s.t, err)
+	list, err := registry.Problems(s.T.Context(), s.Meta, s.registration())
+	must(s.T, err)
 	var got []string
 	for _, p := range list {
 		got = append(got, p.Name+"="+p.Text)
 	}
 	slices.Sort(got)
 	if !slices.Equal(got, want) {
-		s.t.Errorf("the problems are %q, want %q", got, want)
+		s.T.Errorf("the problems are %q, want %q", got, want)
 	}
 	return list
 }
@@ -61,18 +61,18 @@ func TestProblemCountsHoweverItsCallEnds(t *testing.T) {
 		{Result: worker.Failed, Reason: "later", RetryAfter: 5 * time.Second},
 	} {
 		withRule(t, "arrive /in/*", saysItsFile(end), func(t *testing.T, s *stage) {
-			s.write("/in/login", "wrong")
+			s.Write("/in/login", "wrong")
 			first := s.wantProblems("login=wrong")
 
 			s.newLeader()
-			s.write("/in/login", "expired")
+			s.Write("/in/login", "expired")
 			if later := s.wantProblems("login=expired"); !t.Failed() && !later[0].Since.Equal(first[0].Since) {
 				t.Errorf("it began at %v, and now at %v", first[0].Since, later[0].Since)
 			}
 
-			s.write("/in/login", " \n")
+			s.Write("/in/login", " \n")
 			s.wantProblems()
-			if note, err := s.meta.Note(t.Context(), registry.ProblemsNote("f")); note != nil || err != nil {
+			if note, err := s.Meta.Note(t.Context(), registry.ProblemsNote("f")); note != nil || err != nil {
 				t.Errorf("the note is %q, %v", note, err)
 			}
 		})
@@ -82,11 +82,11 @@ func TestProblemCountsHoweverItsCallEnds(t *testing.T) {
 func TestProblemsAreBounded(t *testing.T) {
 	withRule(t, "arrive /in/*\n//wake:concurrency 4", saysItsFile(succeeded), func(t *testing.T, s *stage) {
 		for i := range 2 * wake.MaxOwnProblems {
-			s.write(fmt.Sprint("/in/p", i), strings.Repeat("é", wake.MaxProblemText))
+			s.Write(fmt.Sprint("/in/p", i), strings.Repeat("é", wake.MaxProblemText))
 		}
 		time.Sleep(time.Minute)
 
-		list, err := registry.Problems(t.Context(), s.meta, s.registration())
+		list, err := registry.Problems(t.Context(), s.Meta, s.registration())
 		if err != nil || len(list) != wake.MaxOwnProblems || list[0].Text != strings.Repeat("é", wake.MaxProblemText/2-2)+"…" {
 			t.Errorf("there are %d problems, and %v", len(list), err)
 		}
@@ -102,12 +102,12 @@ func TestProblemsEndWithTheirVersion(t *testing.T) {
 	}
 	onStage(t, play, func(t *testing.T, s *stage) {
 		s.function("f", "//wake:concurrency 2")
-		s.write("/f/early", "1")
-		s.write("/f/late", strings.Repeat("x", 30))
+		s.Write("/f/early", "1")
+		s.Write("/f/late", strings.Repeat("x", 30))
 		s.wantProblems("early=text")
 
 		s.function("f", "//wake:concurrency 3")
-		s.write("/f/new", "1")
+		s.Write("/f/new", "1")
 		s.wantProblems("new=text") // the call of the old version has ended last
 	})
 }

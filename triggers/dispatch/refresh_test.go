@@ -34,7 +34,7 @@ func (m *faultyRegistrations) Triggers(ctx context.Context) ([]fs.Trigger, error
 // dispatcher is new, as after an election, and does not run yet.
 func newClusterWithFaultyRegistrations(t *testing.T) (*cluster, *faultyRegistrations) {
 	c := newClusterWith(t, new(recordingPool))
-	c.keepAlive()
+	c.KeepAlive()
 	c.deploy("t", "//wake:on arrive /in/*\n"+handle)
 
 	o := c.d.o
@@ -47,7 +47,7 @@ func newClusterWithFaultyRegistrations(t *testing.T) (*cluster, *faultyRegistrat
 func TestDispatcherStartsAfterFailedReads(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c, reads := newClusterWithFaultyRegistrations(t)
-		c.write("/in/a", "x")
+		c.Write("/in/a", "x")
 
 		reads.failing.Store(true)
 		c.run()
@@ -55,10 +55,10 @@ func TestDispatcherStartsAfterFailedReads(t *testing.T) {
 
 		reads.failing.Store(false)
 		time.Sleep(time.Minute)
-		if s := c.stats("t"); s.Done != 1 {
+		if s := c.Stats("t"); s.Done != 1 {
 			t.Errorf("the function has not run once: %+v", s)
 		}
-		c.stop()
+		c.Stop()
 	})
 }
 
@@ -81,21 +81,21 @@ func TestSlowRefreshDoesNotEnableFunctionAgain(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c, reads := newClusterWithFaultyRegistrations(t)
 		c.run()
-		c.write("/in/before", "x")
-		c.until("the function has run", c.ended("t", 1))
+		c.Write("/in/before", "x")
+		c.Until("the function has run", c.Ended("t", 1))
 
 		reads.delay.Store(int64(delay))
 		slow := make(chan error, 1)
 		go func() { slow <- c.d.Refresh(t.Context()) }()
 		time.Sleep(delay / 2)
 
-		c.do(&fs.SetTrigger{Name: "t", Disabled: true})
+		c.Do(&fs.SetTrigger{Name: "t", Disabled: true})
 		must(t, c.d.Refresh(t.Context()))
 		must(t, <-slow)
 
-		c.write("/in/after", "x")
+		c.Write("/in/after", "x")
 		time.Sleep(time.Minute)
-		if s := c.stats("t"); s.Done != 1 || s.Backlog != 1 {
+		if s := c.Stats("t"); s.Done != 1 || s.Backlog != 1 {
 			t.Errorf("a disabled function has run: %+v", s)
 		}
 	})

@@ -49,7 +49,7 @@ func wantReasons(t *testing.T, source string, play func(*scene) worker.Outcome, 
 		must(t, err)
 		must(t, secrets.Set("key", "hunter2hunter2", 0, time.Now()))
 		acks := &ackRecorder{Meta: s.d.o.Meta, reasons: map[string]string{}}
-		s.stop()
+		s.Stop()
 		o := s.d.o
 		o.Meta, o.Secrets = acks, secrets
 		s.mu.Lock()
@@ -59,7 +59,7 @@ func wantReasons(t *testing.T, source string, play func(*scene) worker.Outcome, 
 
 		s.deploy("f", source)
 		for name := range want {
-			s.write(name, "x")
+			s.Write(name, "x")
 		}
 		time.Sleep(time.Minute)
 
@@ -112,7 +112,7 @@ func TestRejectionCommitsAndIsLogged(t *testing.T) {
 		return errors.Join(collect(c, e.Path), c.Reject(e, "it is no table"))
 	})
 	withRule(t, "arrive /in/*", play, func(t *testing.T, s *stage) {
-		s.write("/in/a", "kept")
+		s.Write("/in/a", "kept")
 		s.wantCollected("kept")
 
 		results, last := s.results()
@@ -135,7 +135,7 @@ func TestMisuseOfRejectFailsForGood(t *testing.T) {
 			return collect(c, e.Path)
 		})
 		withRule(t, "arrive /in/*", play, func(t *testing.T, s *stage) {
-			s.write("/in/a", "lost")
+			s.Write("/in/a", "lost")
 			s.wantCollected()
 
 			if results, last := s.results(); results != "dead" || !strings.Contains(last.Error, want) || last.Rejected != nil {

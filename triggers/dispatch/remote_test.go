@@ -29,21 +29,21 @@ type remoteCluster struct {
 const runName = "function.run"
 
 func (c *cluster) followers() *remoteCluster {
-	c.t.Helper()
+	c.T.Helper()
 	m := &remoteCluster{c: c, net: wire.NewMemory(), runs: make(map[string]*run.Runner)}
 	c.d.o.ID, c.d.o.Name = "a", "a"
-	m.serve("a", func(s *wire.Server) { s.ServeMeta(c.home) })
+	m.serve("a", func(s *wire.Server) { s.ServeMeta(c.Home) })
 	return m
 }
 
 func (m *remoteCluster) serve(name string, register func(*wire.Server)) {
-	m.c.t.Helper()
+	m.c.T.Helper()
 	l, err := m.net.Listen(name)
-	must(m.c.t, err)
+	must(m.c.T, err)
 	s := wire.NewServer(wire.ServerOptions{Log: slog.New(slog.DiscardHandler)})
 	register(s)
 	go s.Serve(l)
-	m.c.t.Cleanup(func() {
+	m.c.T.Cleanup(func() {
 		now, cancel := context.WithCancel(context.Background())
 		cancel()
 		_ = s.Close(now)
@@ -52,15 +52,15 @@ func (m *remoteCluster) serve(name string, register func(*wire.Server)) {
 
 // add adds a node that runs functions.
 func (m *remoteCluster) add(name string, o run.Options) {
-	m.c.t.Helper()
+	m.c.T.Helper()
 	home := wire.NewMetaClient(wire.ClientOptions{Dial: m.net.DialFrom(name)}, "a")
-	m.c.t.Cleanup(home.Close)
-	s, err := home.OpenSession(m.c.t.Context(), "functions")
-	must(m.c.t, err)
+	m.c.T.Cleanup(home.Close)
+	s, err := home.OpenSession(m.c.T.Context(), "functions")
+	must(m.c.T, err)
 	pool := worker.NewPool(worker.Options{})
-	m.c.t.Cleanup(func() { _ = pool.Close() })
-	o.Meta, o.Pool, o.Clock, o.Workers = s, pool, m.c.clock, 4
-	o.Stripes = client.NewStripes(s, m.c.disks, 1)
+	m.c.T.Cleanup(func() { _ = pool.Close() })
+	o.Meta, o.Pool, o.Clock, o.Workers = s, pool, m.c.Clock, 4
+	o.Stripes = client.NewStripes(s, m.c.Disks, 1)
 	m.runs[name] = run.NewRunner(o)
 	m.serve(name, func(s *wire.Server) { s.Handle(runName, m.runs[name].Serve) })
 	m.know(name)
@@ -68,7 +68,7 @@ func (m *remoteCluster) add(name string, o run.Options) {
 
 func (m *remoteCluster) know(name string) {
 	a := wire.NewAdmin(wire.ClientOptions{Dial: m.net.DialFrom("a"), Ping: 500 * time.Millisecond}, name)
-	m.c.t.Cleanup(a.Close)
+	m.c.T.Cleanup(a.Close)
 	m.peers = append(m.peers,
 		Peer{ID: name, Name: name, Well: true, Idle: 1, Ask: func(ctx context.Context, req []byte) ([]byte, error) {
 			return a.Call(ctx, runName, req)
@@ -77,9 +77,9 @@ func (m *remoteCluster) know(name string) {
 
 // meet waits until the dispatcher knows of every node whether it accepts calls.
 func (m *remoteCluster) meet(takes bool) {
-	m.c.t.Helper()
-	m.c.until("all nodes are probed", func() error {
-		m.c.d.SetPeers(m.c.t.Context(), m.peers)
+	m.c.T.Helper()
+	m.c.Until("all nodes are probed", func() error {
+		m.c.d.SetPeers(m.c.T.Context(), m.peers)
 		m.c.d.mu.Lock()
 		defer m.c.d.mu.Unlock()
 		for _, p := range m.c.d.peers.list {
@@ -124,11 +124,11 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 // entries waits for n calls in the log and returns them by node.
 func (c *cluster) entries(n int) map[string][]funcapi.Entry {
-	c.t.Helper()
+	c.T.Helper()
 	by := make(map[string][]funcapi.Entry)
-	c.until("all calls are in the log", func() error {
+	c.Until("all calls are in the log", func() error {
 		clear(by)
-		list, _ := c.out.Since(0, func(e *funcapi.Entry) bool { return e.Invocation != 0 })
+		list, _ := c.Out.Since(0, func(e *funcapi.Entry) bool { return e.Invocation != 0 })
 		for _, e := range list {
 			by[e.NodeID] = append(by[e.NodeID], e)
 		}
@@ -149,14 +149,14 @@ func TestCallsRunOnOtherNodes(t *testing.T) {
 	m.add("c", run.Options{})
 	m.meet(true)
 	c.deploy("t", "//wake:on arrive /in/**\n//wake:concurrency 100\n"+slow)
-	_, err := c.files.MkdirAll(t.Context(), &fs.Cred{}, "/out", 0o755)
+	_, err := c.Files.MkdirAll(t.Context(), &fs.Cred{}, "/out", 0o755)
 	must(t, err)
 	const n = 60
 	for i := range n {
-		c.write(fmt.Sprintf("/in/%d", i), "x")
+		c.Write(fmt.Sprintf("/in/%d", i), "x")
 	}
 	c.run()
-	c.until("all are done", c.ended("t", n))
+	c.Until("all are done", c.Ended("t", n))
 	by := c.entries(n)
 	total := 0
 	for _, node := range []string{"a", "b", "c"} {
@@ -174,7 +174,7 @@ func TestCallsRunOnOtherNodes(t *testing.T) {
 	if total != n {
 		t.Errorf("%d calls: %+v", total, by)
 	}
-	c.stop()
+	c.Stop()
 	c.d.mu.Lock()
 	defer c.d.mu.Unlock()
 	if o := &c.d.peers; o.remote != 0 || len(c.d.mu.calls) != 0 || o.list[0].running+o.list[1].running != 0 {
@@ -193,14 +193,14 @@ func TestCallsFailOver(t *testing.T) {
 			m.add("b", run.Options{})
 			m.meet(true)
 			c.deploy("t", "//wake:on arrive /in/**\n//wake:concurrency 100\n//wake:retry 1\n"+waitsForGo)
-			_, err := c.files.MkdirAll(t.Context(), &fs.Cred{}, "/out", 0o755)
+			_, err := c.Files.MkdirAll(t.Context(), &fs.Cred{}, "/out", 0o755)
 			must(t, err)
 			const n = 10
 			for i := range n {
-				c.write(fmt.Sprintf("/in/%d", i), "x")
+				c.Write(fmt.Sprintf("/in/%d", i), "x")
 			}
 			c.run()
-			c.until("it runs some", func() error {
+			c.Until("it runs some", func() error {
 				if m.runs["b"].Running() < 2 {
 					return errors.New("not yet")
 				}
@@ -210,9 +210,9 @@ func TestCallsFailOver(t *testing.T) {
 			if how == "dead" {
 				m.net.CutAll("a", "b")
 			}
-			c.write("/go", "")
-			c.until("all are done", c.ended("t", n))
-			if s := c.stats("t"); s.Failed != 0 || s.Done != n {
+			c.Write("/go", "")
+			c.Until("all are done", c.Ended("t", n))
+			if s := c.Stats("t"); s.Failed != 0 || s.Done != n {
 				t.Errorf("%+v", s)
 			}
 			moved := 0
@@ -228,7 +228,7 @@ func TestCallsFailOver(t *testing.T) {
 				t.Error("no call failed over")
 			}
 			m.net.Partition("a", "b", false)
-			c.stop()
+			c.Stop()
 		})
 	}
 }
@@ -244,12 +244,12 @@ func TestOlderReleaseGetsNoCalls(t *testing.T) {
 	m.meet(false)
 	c.deploy("t", "//wake:on arrive /in/**\n"+handle)
 	c.run()
-	c.write("/in/a", "x")
-	c.until("it is done", c.ended("t", 1))
+	c.Write("/in/a", "x")
+	c.Until("it is done", c.Ended("t", 1))
 	if by := c.entries(1); len(by["a"]) != 1 {
 		t.Errorf("%+v", by)
 	}
-	c.stop()
+	c.Stop()
 }
 
 // A function that makes HTTP requests never goes to a node with another allowlist, and such a node
@@ -262,23 +262,23 @@ func TestAllowlistMustMatch(t *testing.T) {
 	m.add("b", run.Options{HTTP: other})
 	m.meet(true)
 	c.deploy("t", "//wake:on arrive /in/**\n//wake:concurrency 100\n//wake:allow http https://one.example/\n"+slow)
-	_, err = c.files.MkdirAll(t.Context(), &fs.Cred{}, "/out", 0o755)
+	_, err = c.Files.MkdirAll(t.Context(), &fs.Cred{}, "/out", 0o755)
 	must(t, err)
 	const n = 12
 	for i := range n {
-		c.write(fmt.Sprintf("/in/%d", i), "x")
+		c.Write(fmt.Sprintf("/in/%d", i), "x")
 	}
 	c.run()
-	c.until("all are done", c.ended("t", n))
+	c.Until("all are done", c.Ended("t", n))
 	if by := c.entries(n); len(by["a"]) != n {
 		t.Errorf("%+v", by)
 	}
-	list, err := c.meta.Triggers(t.Context())
+	list, err := c.Meta.Triggers(t.Context())
 	must(t, err)
 	q := run.Task{Trigger: list[0], Call: []fs.Invocation{{ID: 1, Trigger: "t"}}}
 	a, end := m.c.d.peers.list[0].send(t.Context(), &q, &funcapi.Entry{})
 	if failover, ok := end.Err.(*run.FailoverError); !ok || !failover.Unfit || a == nil {
 		t.Errorf("the unfit node responded %+v, %v", a, end.Err)
 	}
-	c.stop()
+	c.Stop()
 }

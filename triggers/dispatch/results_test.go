@@ -10,6 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -27,10 +28,10 @@ var people = []struct {
 }
 
 // whoCan names the people for whom try succeeds. Their changes are discarded.
-func (c *cluster) whoCan(try func(w world) error) string {
+func (c *cluster) whoCan(try func(w testcluster.World) error) string {
 	var names []string
 	for _, person := range people {
-		w, _ := c.worldOf(person.cred)
+		w, _ := c.WorldOf(person.cred)
 		if try(w) == nil {
 			names = append(names, person.name)
 		}
@@ -39,7 +40,7 @@ func (c *cluster) whoCan(try func(w world) error) string {
 }
 
 func (c *cluster) readersOf(name string) string {
-	return c.whoCan(func(w world) error {
+	return c.whoCan(func(w testcluster.World) error {
 		_, err := w.ReadFile(name)
 		return err
 	})
@@ -73,33 +74,25 @@ func TestResultOfClosedFolder(t *testing.T) {
 		{owned{0, staff, 0o750}, owned{ada, ada, 0o700}, file, "/outer/inner/thumbs/r", "1001:1001 644", ""},
 		{owned{0, staff, 0o750}, owned{ada, ada, 0o700}, file, "/outer/r", "1001:1001 600", ""},
 	} {
-		build := func(w world) {
-			w.folder("/outer", tt.outer.uid, tt.outer.gid, tt.outer.mode)
-			w.folder("/outer/inner", tt.inner.uid, tt.inner.gid, tt.inner.mode)
-			w.file("/outer/inner/f", tt.file.uid, tt.file.gid, tt.file.mode)
-			w.symlink("/outer/inner/f", "/link", 0)
+		build := func(w testcluster.World) {
+			w.MakeFolder("/outer", tt.outer.uid, tt.outer.gid, tt.outer.mode)
+			w.MakeFolder("/outer/inner", tt.inner.uid, tt.inner.gid, tt.inner.mode)
+			w.MakeFile("/outer/inner/f", tt.file.uid, tt.file.gid, tt.file.mode)
+			w.SymlinkOf("/outer/inner/f", "/link", 0)
 			for _, source := range []string{"/outer/inner/f", "/link"} {
-				must(w.t, w.WriteFileFrom(tt.result, nil, source))
-				if got := w.describe(tt.result); got != tt.want+" " {
-					w.t.Errorf("%v: the result of %s is %s", tt, source, got)
+				must(w.T, w.WriteFileFrom(tt.result, nil, source))
+				if got := w.Describe(tt.result); got != tt.want+" " {
+					w.T.Errorf("%v: the result of %s is %s", tt, source, got)
 				}
 			}
 		}
-		inBoth(t, fmt.Sprint(tt), func(_ *testing.T, w world) { build(w) })
+		inBoth(t, fmt.Sprint(tt), func(_ *testing.T, w testcluster.World) { build(w) })
 		c := newCluster(t)
-		c.asRoot(func(w world, _ *host.Host) { build(w) })
+		c.AsRoot(func(w testcluster.World, _ *host.Host) { build(w) })
 		if got := c.readersOf(tt.result); got != tt.readers {
 			t.Errorf("%v: the readers are %q", tt, got)
 		}
 	}
-}
-
-// aclOf encodes an ACL that names bob.
-func aclOf(named, group, mask, other uint16) []byte {
-	return acl.List{
-		{Tag: acl.Owner, Perm: 7}, {Tag: acl.NamedUser, Perm: named, ID: bob}, {Tag: acl.OwningGroup, Perm: group},
-		{Tag: acl.Mask, Perm: mask}, {Tag: acl.Other, Perm: other},
-	}.Bytes()
 }
 
 func TestResultOfFileWithACL(t *testing.T) {
@@ -108,20 +101,20 @@ func TestResultOfFileWithACL(t *testing.T) {
 		acl     []byte
 		readers string
 	}{
-		{"/in/f", aclOf(4, 0, 4, 0), "ada bob"},
-		{"/in/f", aclOf(0, 4, 4, 4), "ada friend clerk stranger"},
-		{"/in/f", aclOf(6, 4, 6, 4), everybody},
-		{"/in", aclOf(5, 0, 5, 0), "ada bob"},
-		{"/in", aclOf(0, 5, 5, 5), "ada friend clerk stranger"},
+		{"/in/f", testcluster.ACLOf(4, 0, 4, 0), "ada bob"},
+		{"/in/f", testcluster.ACLOf(0, 4, 4, 4), "ada friend clerk stranger"},
+		{"/in/f", testcluster.ACLOf(6, 4, 6, 4), everybody},
+		{"/in", testcluster.ACLOf(5, 0, 5, 0), "ada bob"},
+		{"/in", testcluster.ACLOf(0, 5, 5, 5), "ada friend clerk stranger"},
 	} {
 		c := newCluster(t)
-		c.asRoot(func(w world, _ *host.Host) {
-			w.folder("/in", ada, ada, 0o755)
-			w.file("/in/f", ada, ada, 0o644)
+		c.AsRoot(func(w testcluster.World, _ *host.Host) {
+			w.MakeFolder("/in", ada, ada, 0o755)
+			w.MakeFile("/in/f", ada, ada, 0o644)
 			must(t, w.SetXattr(tt.on, acl.Access, tt.acl))
 			must(t, w.WriteFileFrom("/in the same call", nil, "/in/f"))
 		})
-		c.asRoot(func(w world, _ *host.Host) { must(t, w.WriteFileFrom("/later", nil, "/in/f")) })
+		c.AsRoot(func(w testcluster.World, _ *host.Host) { must(t, w.WriteFileFrom("/later", nil, "/in/f")) })
 		for _, name := range []string{"/in/f", "/in the same call", "/later"} {
 			if got := c.readersOf(name); got != tt.readers {
 				t.Errorf("with the ACL %x on %s, %q can read %s, want %q", tt.acl, tt.on, got, name, tt.readers)
@@ -145,14 +138,14 @@ func TestResultInFolderWithDefaultACL(t *testing.T) {
 		{"a file and folder that name him", 0o750, 0o640, []string{"/in", "/in/f"}, "ada bob friend"},
 	} {
 		c := newCluster(t)
-		c.asRoot(func(w world, _ *host.Host) {
-			w.folder("/in", ada, ada, tt.folder)
-			w.file("/in/f", ada, ada, tt.file)
+		c.AsRoot(func(w testcluster.World, _ *host.Host) {
+			w.MakeFolder("/in", ada, ada, tt.folder)
+			w.MakeFile("/in/f", ada, ada, tt.file)
 			for _, p := range tt.namesBob {
-				must(t, w.SetXattr(p, acl.Access, aclOf(5, 5, 5, 0)))
+				must(t, w.SetXattr(p, acl.Access, testcluster.ACLOf(5, 5, 5, 0)))
 			}
-			w.folder("/out", bob, bob, 0o755)
-			must(t, w.SetXattr("/out", acl.Default, aclOf(5, 5, 5, 5)))
+			w.MakeFolder("/out", bob, bob, 0o755)
+			must(t, w.SetXattr("/out", acl.Default, testcluster.ACLOf(5, 5, 5, 5)))
 			must(t, w.WriteFileFrom("/out/new/result", nil, "/in/f"))
 		})
 		if got := c.readersOf("/out/new/result"); got != tt.readers {
@@ -163,35 +156,37 @@ func TestResultInFolderWithDefaultACL(t *testing.T) {
 
 // Bob sets the default ACL between the call's check and its commit.
 func TestDefaultACLSetDuringTheCall(t *testing.T) {
-	for name, write := range map[string]func(w world) error{
-		"the source is named first": func(w world) error { return w.WriteFileFrom("/out/result", nil, "/in/f") },
-		"the source is named last": func(w world) error {
+	for name, write := range map[string]func(w testcluster.World) error{
+		"the source is named first": func(w testcluster.World) error { return w.WriteFileFrom("/out/result", nil, "/in/f") },
+		"the source is named last": func(w testcluster.World) error {
 			return errors.Join(w.WriteFile("/out/result", nil), w.Inherit("/out/result", "/in/f"))
 		},
 	} {
 		c := newCluster(t)
-		c.asRoot(func(w world, _ *host.Host) {
-			w.folder("/in", ada, ada, 0o755)
-			w.file("/in/f", ada, ada, 0o640)
-			w.folder("/out", bob, bob, 0o755)
+		c.AsRoot(func(w testcluster.World, _ *host.Host) {
+			w.MakeFolder("/in", ada, ada, 0o755)
+			w.MakeFile("/in/f", ada, ada, 0o640)
+			w.MakeFolder("/out", bob, bob, 0o755)
 		})
-		call, h := c.worldOf(fs.Cred{})
+		call, h := c.WorldOf(fs.Cred{})
 		must(t, write(call))
-		c.asRoot(func(w world, _ *host.Host) { must(t, w.SetXattr("/out", acl.Default, aclOf(4, 4, 4, 4))) })
-		_, err := c.meta.Propose(t.Context(), h.Tx(), fs.Committed)
+		c.AsRoot(func(w testcluster.World, _ *host.Host) {
+			must(t, w.SetXattr("/out", acl.Default, testcluster.ACLOf(4, 4, 4, 4)))
+		})
+		_, err := c.Meta.Propose(t.Context(), h.Tx(), fs.Committed)
 		must(t, err)
-		after, _ := c.worldOf(fs.Cred{})
+		after, _ := c.WorldOf(fs.Cred{})
 		value, err := after.GetXattr("/out/result", acl.Access)
-		if !errors.Is(err, wake.ErrNoXattr) || after.describe("/out/result") != "1001:1001 640 " {
-			t.Errorf("%s: the result is %s, with the ACL %x, %v", name, after.describe("/out/result"), value, err)
+		if !errors.Is(err, wake.ErrNoXattr) || after.Describe("/out/result") != "1001:1001 640 " {
+			t.Errorf("%s: the result is %s, with the ACL %x, %v", name, after.Describe("/out/result"), value, err)
 		}
 	}
 }
 
-// teamFolder makes a folder of root's that is closed to all but the staff, as the console does.
-func (w world) teamFolder(name string) {
+// makeTeamFolder makes a folder of root's that is closed to all but the staff, as the console does.
+func makeTeamFolder(w testcluster.World, name string) {
 	list := acl.FromMode(0o700).With(acl.Entry{Tag: acl.NamedGroup, ID: staff, Perm: 7}).Bytes()
-	must(w.t, errors.Join(w.MkdirAll(name), w.SetXattr(name, acl.Access, list), w.SetXattr(name, acl.Default, list)))
+	must(w.T, errors.Join(w.MkdirAll(name), w.SetXattr(name, acl.Access, list), w.SetXattr(name, acl.Default, list)))
 }
 
 func TestOwnerOfResult(t *testing.T) {
@@ -204,10 +199,10 @@ func TestOwnerOfResult(t *testing.T) {
 		"no account":      {nil, 0},
 	} {
 		c := newCluster(t)
-		c.asRoot(func(w world, h *host.Host) {
+		c.AsRoot(func(w testcluster.World, h *host.Host) {
 			h.Account = func(uint32) (*fs.Cred, error) { return tt.account, nil }
-			w.teamFolder("/team")
-			w.file("/team/f", ada, ada, 0o660)
+			makeTeamFolder(w, "/team")
+			w.MakeFile("/team/f", ada, ada, 0o660)
 			must(t, w.WriteFileFrom("/out/r", nil, "/team/f"))
 			if info, err := w.Stat("/out/r"); err != nil || info.UID() != tt.owner {
 				t.Errorf("%s: the result belongs to %d, want %d; %v", name, info.UID(), tt.owner, err)
@@ -221,18 +216,18 @@ func TestOwnerOfResult(t *testing.T) {
 
 func TestUserKeepsResults(t *testing.T) {
 	c := newCluster(t)
-	c.asRoot(func(w world, _ *host.Host) {
-		w.teamFolder("/team")
-		w.file("/team/f", ada, ada, 0o660)
-		w.file("/public", ada, ada, 0o644)
-		w.folder("/out", 0, 0, 0o777)
+	c.AsRoot(func(w testcluster.World, _ *host.Host) {
+		makeTeamFolder(w, "/team")
+		w.MakeFile("/team/f", ada, ada, 0o660)
+		w.MakeFile("/public", ada, ada, 0o644)
+		w.MakeFolder("/out", 0, 0, 0o777)
 	})
-	w, h := c.worldOf(fs.Cred{UID: bob, GID: bob, Groups: []uint32{staff}})
+	w, h := c.WorldOf(fs.Cred{UID: bob, GID: bob, Groups: []uint32{staff}})
 	must(t, errors.Join(w.WriteFileFrom("/out/r", nil, "/team/f"), w.WriteFileFrom("/out/public", nil, "/public")))
-	if got := w.describe("/out/public"); got != "1002:1002 644 " {
+	if got := w.Describe("/out/public"); got != "1002:1002 644 " {
 		t.Errorf("the result of a public file is %s", got)
 	}
-	_, err := c.meta.Propose(t.Context(), h.Tx(), fs.Committed)
+	_, err := c.Meta.Propose(t.Context(), h.Tx(), fs.Committed)
 	must(t, err)
 	if got := c.readersOf("/out/r"); got != "bob clerk" {
 		t.Errorf("%q can read the result", got)
@@ -241,23 +236,23 @@ func TestUserKeepsResults(t *testing.T) {
 
 func TestWhoCanDeleteFoldersOfResults(t *testing.T) {
 	for name, tt := range map[string]struct {
-		make          func(w world)
+		make          func(w testcluster.World)
 		result, plain string
 	}{
-		"a home":          {func(w world) { w.folder("/d", ada, ada, 0o755) }, "ada", ""},
-		"a team's by ACL": {func(w world) { w.teamFolder("/d") }, "clerk", "clerk"},
-		"a group's":       {func(w world) { w.folder("/d", 0, staff, 0o770) }, "clerk", ""},
-		"everybody's":     {func(w world) { w.folder("/d", 0, 0, 0o777) }, everybody, ""},
-		"a sticky one":    {func(w world) { w.folder("/d", 0, 0, 0o777|iofs.ModeSticky) }, "", ""},
+		"a home":          {func(w testcluster.World) { w.MakeFolder("/d", ada, ada, 0o755) }, "ada", ""},
+		"a team's by ACL": {func(w testcluster.World) { makeTeamFolder(w, "/d") }, "clerk", "clerk"},
+		"a group's":       {func(w testcluster.World) { w.MakeFolder("/d", 0, staff, 0o770) }, "clerk", ""},
+		"everybody's":     {func(w testcluster.World) { w.MakeFolder("/d", 0, 0, 0o777) }, everybody, ""},
+		"a sticky one":    {func(w testcluster.World) { w.MakeFolder("/d", 0, 0, 0o777|iofs.ModeSticky) }, "", ""},
 	} {
 		c := newCluster(t)
-		c.asRoot(func(w world, _ *host.Host) {
+		c.AsRoot(func(w testcluster.World, _ *host.Host) {
 			tt.make(w)
-			w.file("/f", 0, 0, 0o644)
+			w.MakeFile("/f", 0, 0, 0o644)
 			must(t, errors.Join(w.WriteFileFrom("/d/result/a/r", nil, "/f"), w.WriteFile("/d/plain/a/r", nil)))
 		})
 		for dir, want := range map[string]string{"/d/result": tt.result, "/d/plain": tt.plain} {
-			if got := c.whoCan(func(w world) error { return w.RemoveAll(dir) }); got != want {
+			if got := c.whoCan(func(w testcluster.World) error { return w.RemoveAll(dir) }); got != want {
 				t.Errorf("%s: %q can delete %s, want %q", name, got, dir, want)
 			}
 		}
@@ -267,46 +262,24 @@ func TestWhoCanDeleteFoldersOfResults(t *testing.T) {
 // Two long calls in a closed folder both make the folder for their results, and more files arrive.
 func TestCallsInClosedFolderDoNotConflict(t *testing.T) {
 	c := newCluster(t)
-	c.asRoot(func(w world, _ *host.Host) {
-		w.teamFolder("/team")
-		w.file("/team/f", ada, ada, 0o660)
-		w.folder("/out", bob, staff, 0o755)
+	c.AsRoot(func(w testcluster.World, _ *host.Host) {
+		makeTeamFolder(w, "/team")
+		w.MakeFile("/team/f", ada, ada, 0o660)
+		w.MakeFolder("/out", bob, staff, 0o755)
 	})
-	call, h := c.worldOf(fs.Cred{})
+	call, h := c.WorldOf(fs.Cred{})
 	must(t, call.WriteFileFrom("/out/new/a", nil, "/team/f"))
-	c.asRoot(func(w world, _ *host.Host) {
-		w.file("/team/g", ada, ada, 0o660)
+	c.AsRoot(func(w testcluster.World, _ *host.Host) {
+		w.MakeFile("/team/g", ada, ada, 0o660)
 		must(t, w.WriteFileFrom("/out/new/b", nil, "/team/g"))
 	})
-	tx := h.Rebase(t.Context(), c.meta, h.Tx())
+	tx := h.Rebase(t.Context(), c.Meta, h.Tx())
 	if tx == nil {
 		t.Fatal("the call would be repeated")
 	}
-	_, err := c.meta.Propose(t.Context(), tx, fs.Committed)
+	_, err := c.Meta.Propose(t.Context(), tx, fs.Committed)
 	must(t, err)
 	if a, b := c.readersOf("/out/new/a"), c.readersOf("/out/new/b"); a != "clerk" || b != a {
 		t.Errorf("the readers are %q and %q", a, b)
-	}
-}
-
-// A wrapper hides the optional methods of a Host.
-func TestResultOnPlainHost(t *testing.T) {
-	w, h := newCluster(t).worldOf(fs.Cred{})
-	w.homes()
-	w.file("/bobs", bob, staff, 0o640)
-	must(t, w.Link("/private/key", "/ada/result"))
-	plain := wake.NewContext(struct{ wake.Host }{h}, wake.Invocation{})
-	for want, from := range map[string][]string{
-		"1001:1001 644 x": {"/ada/own"},
-		"1002:50 640 x":   {"/bobs", "/ada/own"},
-		"0:1001 600 x":    {"/ada/own", "/bobs"},
-	} {
-		must(t, plain.WriteFileFrom("/ada/result", []byte("x"), from...))
-		if got := w.describe("/ada/result"); got != want {
-			t.Errorf("the result of %v is %s, want %s", from, got, want)
-		}
-	}
-	if got := w.describe("/private/key"); got != "0:0 600 /private/key" {
-		t.Errorf("root's file is %s", got)
 	}
 }

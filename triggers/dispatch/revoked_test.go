@@ -27,22 +27,22 @@ func markWithTime(s *scene) worker.Outcome {
 
 // wantResults checks that there are n results, none of them of a run that began before since.
 func (s *stage) wantResults(n int, since time.Time) {
-	s.t.Helper()
+	s.T.Helper()
 	found := 0
 	for _, run := range s.runs("f") {
 		for _, e := range run.events {
 			name := fmt.Sprintf("result-%s-%d", e.Name, run.began.UnixNano())
-			if _, err := s.meta.Lookup(s.t.Context(), fs.RootIno, name); err != nil {
+			if _, err := s.Meta.Lookup(s.T.Context(), fs.RootIno, name); err != nil {
 				continue
 			}
 			found++
 			if run.began.Before(since) {
-				s.t.Errorf("%s is of a run that began %v too early", name, since.Sub(run.began))
+				s.T.Errorf("%s is of a run that began %v too early", name, since.Sub(run.began))
 			}
 		}
 	}
 	if found != n {
-		s.t.Errorf("%d results, want %d", found, n)
+		s.T.Errorf("%d results, want %d", found, n)
 	}
 }
 
@@ -57,7 +57,7 @@ func TestRevokedCalls(t *testing.T) {
 					time.Sleep(10 * time.Second)
 					running := len(s.runs("f"))
 					s.function("f", slices.Concat(directives, []string{"//wake:allow run tool", "// corrected"})...)
-					s.do(&fs.Revoke{Trigger: "f"})
+					s.Do(&fs.Revoke{Trigger: "f"})
 					revoked := time.Now()
 
 					if told {

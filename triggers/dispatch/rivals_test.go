@@ -9,9 +9,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/run/host"
-	"github.com/wakefs/wakefs/triggers/wake"
-	"github.com/wakefs/wakefs/triggers/wake/waketest"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -47,9 +46,9 @@ func (v *steppedView) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 // A rival creates the folders of a call's file, or the file itself, at each step of the call in
 // turn. That may be a conflict, but is no error for the function.
 func TestRivalCreatesNameFirst(t *testing.T) {
-	writers := map[string]func(w world, name, text string) error{
-		"WriteFile":     func(w world, name, text string) error { return w.WriteFile(name, []byte(text)) },
-		"WriteFileFrom": func(w world, name, text string) error { return w.WriteFileFrom(name, []byte(text), "/in") },
+	writers := map[string]func(w testcluster.World, name, text string) error{
+		"WriteFile":     func(w testcluster.World, name, text string) error { return w.WriteFile(name, []byte(text)) },
+		"WriteFileFrom": func(w testcluster.World, name, text string) error { return w.WriteFileFrom(name, []byte(text), "/in") },
 	}
 	for method, write := range writers {
 		for _, tt := range []struct{ name, own, rivals string }{
@@ -72,21 +71,21 @@ func TestRivalCreatesNameFirst(t *testing.T) {
 
 // writeBesideRival writes own in a call, and commits rivals before the given step of that call. It
 // reports whether the call has so many steps.
-func writeBesideRival(t *testing.T, write func(w world, name, text string) error, own, rivals string, step int) bool {
+func writeBesideRival(t *testing.T, write func(w testcluster.World, name, text string) error, own, rivals string, step int) bool {
 	c := newCluster(t)
-	c.asRoot(func(w world, _ *host.Host) { w.file("/in", ada, ada, 0o600) })
+	c.AsRoot(func(w testcluster.World, _ *host.Host) { w.MakeFile("/in", ada, ada, 0o600) })
 
 	steps := 0
 	missedFirst := false
-	meta := steppedMeta{c.meta, func(missed bool) {
+	meta := steppedMeta{c.Meta, func(missed bool) {
 		steps++
 		if steps == step {
 			missedFirst = missed
-			c.asRoot(func(w world, _ *host.Host) { must(t, write(w, rivals, "the rival's")) })
+			c.AsRoot(func(w testcluster.World, _ *host.Host) { must(t, write(w, rivals, "the rival's")) })
 		}
 	}}
-	h := host.New(t.Context(), meta, c.d.o.Stripes, c.clock, &fs.Trigger{Name: "test"}, nil, 0)
-	call := world{wake.NewContext(h, wake.Invocation{Budget: waketest.Budget}), t, h.Lchown}
+	h := host.New(t.Context(), meta, c.d.o.Stripes, c.Clock, &fs.Trigger{Name: "test"}, nil, 0)
+	call := testcluster.WorldOn(t, h)
 	if err := write(call, own, "own"); err != nil {
 		t.Fatalf("step %d: %v", step, err)
 	}
@@ -95,11 +94,11 @@ func writeBesideRival(t *testing.T, write func(w world, name, text string) error
 	}
 
 	tx := h.Tx()
-	if rebased := h.Rebase(t.Context(), c.meta, tx); rebased != nil {
+	if rebased := h.Rebase(t.Context(), c.Meta, tx); rebased != nil {
 		tx = rebased
 	}
 	want := map[string]string{rivals: "the rival's"}
-	if _, err := c.meta.Propose(t.Context(), tx, fs.Committed); err == nil {
+	if _, err := c.Meta.Propose(t.Context(), tx, fs.Committed); err == nil {
 		want[own] = "own"
 		if own == rivals && missedFirst {
 			t.Errorf("step %d: the call has found a name missing that exists, and commits", step)
@@ -108,7 +107,7 @@ func writeBesideRival(t *testing.T, write func(w world, name, text string) error
 		t.Fatalf("step %d: the commit: %v", step, err)
 	}
 
-	after, _ := c.worldOf(fs.Cred{})
+	after, _ := c.WorldOf(fs.Cred{})
 	for name, text := range want {
 		if got, err := after.ReadFile(name); string(got) != text || err != nil {
 			t.Errorf("step %d: %s holds %q, want %q: %v", step, name, got, text, err)
@@ -164,14 +163,14 @@ func TestFailureAfterNetworkAndConflict(t *testing.T) {
 						t.Error(err)
 					}
 					if !tt.noRival {
-						on.write("/shared", fmt.Sprint("run ", run))
+						on.Write("/shared", fmt.Sprint("run ", run))
 					}
 					return tt.failure
 				}
 
 				onStage(t, play, func(t *testing.T, s *stage) {
 					on = s
-					s.write("/shared", "first")
+					s.Write("/shared", "first")
 					s.connectingFunction(t, node, server, "//wake:attempts 1")
 					s.arrive("f", 1)
 					time.Sleep(time.Minute)

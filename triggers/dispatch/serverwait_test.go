@@ -73,8 +73,8 @@ func TestCallsWaitForTheirServer(t *testing.T) {
 				began := time.Now()
 				s.arrive("f", 1)
 				time.Sleep(2 * time.Minute)
-				s.write("/f/0", "again") // waits behind the first
-				s.write("/f/other", "x")
+				s.Write("/f/0", "again") // waits behind the first
+				s.Write("/f/other", "x")
 				time.Sleep(time.Hour)
 
 				s.wantStats("f", 0, 0, 0, 3)
@@ -97,7 +97,7 @@ func TestCallsWaitForTheirServer(t *testing.T) {
 
 				// The first success ends the backoff of the others.
 				server.open(t)
-				for s.stats("f").Done == 0 {
+				for s.Stats("f").Done == 0 {
 					time.Sleep(time.Second)
 				}
 				time.Sleep(3 * time.Second)
@@ -171,8 +171,8 @@ func TestBatchWaitsForServer(t *testing.T) {
 	withServerDown(t, "a", noLuck, func(t *testing.T, s *stage, server *port) {
 		s.arrive("f", 3)
 		time.Sleep(time.Minute)
-		s.write("/f/a", "x")
-		s.write("/f/b", "x")
+		s.Write("/f/a", "x")
+		s.Write("/f/b", "x")
 		time.Sleep(time.Minute)
 		s.function("f", "//wake:batch 10 1s", "//wake:allow tcp "+server.address) // both are due at once
 		time.Sleep(time.Minute)
@@ -199,9 +199,8 @@ func TestWaitForServerOutlastsChanges(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.remove("/f/0")
 
-		s.stop()
-		next := &cluster{t: t, d: NewDispatcher(s.d.o)} // the stage still uses s.d
-		next.run()
+		s.Stop()
+		s.Start(NewDispatcher(s.d.o).Run) // the stage still uses s.d
 		time.Sleep(20 * time.Minute)
 		s.wantStats("f", 0, 0, 0, 1)
 
@@ -209,7 +208,7 @@ func TestWaitForServerOutlastsChanges(t *testing.T) {
 		s.function("f", "//wake:allow tcp "+server.address)
 		time.Sleep(refreshEvery + time.Second)
 		s.wantStats("f", 1, 0, 0, 0)
-		next.stop()
+		s.Stop()
 	})
 }
 

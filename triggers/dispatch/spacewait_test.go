@@ -15,12 +15,12 @@ import (
 
 // resize sets the capacity of the only disk, and tells the leader.
 func (s *stage) resize(capacity int64) {
-	disk := s.disks.(servers)[1].(*chunks.Mem)
+	disk := s.Disks[1].(*chunks.Mem)
 	disk.SetCapacity(capacity)
-	status, err := disk.Status(s.t.Context())
-	must(s.t, err)
-	_, err = s.meta.ReportStatus(s.t.Context(), []fs.ServerStatus{status})
-	must(s.t, err)
+	status, err := disk.Status(s.T.Context())
+	must(s.T, err)
+	_, err = s.Meta.ReportStatus(s.T.Context(), []fs.ServerStatus{status})
+	must(s.T, err)
 }
 
 // A small result is refused after the function has returned, and a large one while it writes.

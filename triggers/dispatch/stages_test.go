@@ -26,7 +26,7 @@ func TestErrorTextDecidesNothing(t *testing.T) {
 			})
 			onStage(t, play, func(t *testing.T, s *stage) {
 				s.deploy("f", "//wake:on ready /in/*\n//wake:attempts 1\n"+handle)
-				s.write("/in/a", "1")
+				s.Write("/in/a", "1")
 				time.Sleep(time.Minute)
 				must(t, s.d.ReviewUnfinished(t.Context()))
 				time.Sleep(time.Minute)
@@ -35,7 +35,7 @@ func TestErrorTextDecidesNothing(t *testing.T) {
 				if len(letters) != 1 || letters[0].Error != text || letters[0].Stage() != fs.StageFailed {
 					t.Fatalf("the dead letters are %+v", letters)
 				}
-				s.do(&fs.Requeue{IDs: []fs.InvocationID{letters[0].ID}})
+				s.Do(&fs.Requeue{IDs: []fs.InvocationID{letters[0].ID}})
 				time.Sleep(time.Minute)
 				if again := s.letters(); len(again) != 1 || again[0].ID != letters[0].ID || again[0].Event.Step != 1 {
 					t.Errorf("the retry has not repeated the step: %+v", again)
@@ -52,7 +52,7 @@ func TestErrorTextDecidesNothing(t *testing.T) {
 				return errors.New(text)
 			})
 			withRule(t, failuresRule, play, func(t *testing.T, s *stage) {
-				s.write("/in/a", "1")
+				s.Write("/in/a", "1")
 				time.Sleep(time.Minute)
 				if results, _ := s.results(); results != "failed failed done" {
 					t.Errorf("the log has %s", results)
@@ -70,17 +70,17 @@ func TestCallForFailureWithoutText(t *testing.T) {
 		return errors.New("")
 	})
 	withRule(t, failuresRule, play, func(t *testing.T, s *stage) {
-		s.write("/in/a", "1")
+		s.Write("/in/a", "1")
 		time.Sleep(time.Minute)
 		s.wantStats("f", 1, 2, 0, 0)
 	})
 }
 
 func (s *stage) runNext(name string) {
-	a, err := s.files.Resolve(s.t.Context(), name, false)
-	must(s.t, err)
-	_, err = s.d.RunNext(s.t.Context(), s.trigger("f"), (&passes.Entry{Path: name, Attr: &a}).Arrival(s.clock()))
-	must(s.t, err)
+	a, err := s.Files.Resolve(s.T.Context(), name, false)
+	must(s.T, err)
+	_, err = s.d.RunNext(s.T.Context(), s.trigger("f"), (&passes.Entry{Path: name, Attr: &a}).Arrival(s.Clock()))
+	must(s.T, err)
 }
 
 func TestPersonEndsPostponement(t *testing.T) {
@@ -115,8 +115,8 @@ func TestPersonEndsPostponement(t *testing.T) {
 			}
 			onStage(t, play, func(t *testing.T, s *stage) {
 				s.deploy("f", rule+tt.directive+handle)
-				s.write("/in/a", "1")
-				s.write("/in/b", "2")
+				s.Write("/in/a", "1")
+				s.Write("/in/b", "2")
 				time.Sleep(time.Minute)
 
 				hasKey.Store(true)
@@ -131,7 +131,7 @@ func TestPersonEndsPostponement(t *testing.T) {
 func TestRunNextEndsBackoffButNotSettling(t *testing.T) {
 	onStage(t, func(*scene) worker.Outcome { return noLuck }, func(t *testing.T, s *stage) {
 		s.deploy("f", "//wake:on ready /in/*\n//wake:settle 30s\n//wake:attempts 20\n"+handle)
-		s.write("/in/a", "1")
+		s.Write("/in/a", "1")
 		s.runNext("/in/a")
 		time.Sleep(29 * time.Second)
 		s.wantStats("f", 0, 0, 0, 1)
@@ -156,7 +156,7 @@ func TestPersonActsDuringTheCall(t *testing.T) {
 			}
 			onStage(t, play, func(t *testing.T, s *stage) {
 				s.deploy("f", "//wake:on ready /in/*\n"+handle)
-				s.write("/in/a", "1")
+				s.Write("/in/a", "1")
 				time.Sleep(5 * time.Second)
 
 				act(s)
@@ -179,7 +179,7 @@ func TestPersonEndsPauseOfServer(t *testing.T) {
 			onStage(t, takesASecond, func(t *testing.T, s *stage) {
 				s.deploy("f", "//wake:on ready /in/*\n"+handle)
 				s.d.pauseFunction(s.trigger("f"), "x is busy", time.Hour)
-				s.write("/in/a", "1")
+				s.Write("/in/a", "1")
 				time.Sleep(time.Minute)
 				s.wantStats("f", 0, 0, 0, 1)
 

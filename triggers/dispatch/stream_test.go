@@ -70,8 +70,8 @@ func TestStreamedBodies(t *testing.T) {
 	c.d.o.HTTP = out
 	prog, err := script.Compile("t", map[string]string{"t.go": "//wake:on arrive /none\n//wake:allow http " + srv.URL + "\n" + transfer})
 	must(t, err)
-	must(t, c.files.WriteFile(t.Context(), &fs.Cred{}, "/large", large, 0o600))
-	c.write("/empty", "")
+	must(t, c.Files.WriteFile(t.Context(), &fs.Cred{}, "/large", large, 0o600))
+	c.Write("/empty", "")
 
 	const mib = 1 << 20
 	for _, tt := range []struct {
@@ -92,7 +92,7 @@ func TestStreamedBodies(t *testing.T) {
 		{"too much to receive", "/large", "", mib, 64 * mib, 1, "", "read budget of 1MiB exceeded", nil},
 		{"too much to save", "/large", "", 64 * mib, mib, 1, "", "write budget of 1MiB exceeded", nil},
 	} {
-		c.write("/result", "as before")
+		c.Write("/result", "as before")
 		requests.Store(0)
 		trigger := registry.Registration(prog)
 		trigger.Budget.Read, trigger.Budget.Write = tt.read, tt.write
@@ -113,9 +113,9 @@ func TestStreamedBodies(t *testing.T) {
 		if want == nil {
 			want = []byte("as before")
 		}
-		a, err := c.files.Resolve(t.Context(), "/result", true)
+		a, err := c.Files.Resolve(t.Context(), "/result", true)
 		must(t, err)
-		got, err := c.files.ReadFile(t.Context(), a.Ino, a.Size)
+		got, err := c.Files.ReadFile(t.Context(), a.Ino, a.Size)
 		if err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%s: the result has %d bytes, want %d: %v", tt.name, len(got), len(want), err)
 		}

@@ -26,7 +26,7 @@ func TestRetryWaitsForAnotherNode(t *testing.T) {
 
 		s.arrive("f", 24)
 		time.Sleep(5 * time.Minute)
-		if got := s.stats("f"); got.Done != 24 || got.Failed == 0 {
+		if got := s.Stats("f"); got.Done != 24 || got.Failed == 0 {
 			t.Errorf("%+v, want 24 done after failures", got)
 		}
 	})
@@ -41,7 +41,7 @@ func TestDeadLetterNamesItsNodes(t *testing.T) {
 
 		s.arrive("f", 1)
 		time.Sleep(time.Minute)
-		letters, err := s.meta.DeadLetters(t.Context(), "f", 0, 10)
+		letters, err := s.Meta.DeadLetters(t.Context(), "f", 0, 10)
 		must(t, err)
 		if len(s.runs("f")) != 3 || len(letters) != 1 || !strings.HasSuffix(letters[0].Error, "has failed: a, b") {
 			t.Errorf("after %d runs, the dead letters are %+v", len(s.runs("f")), letters)
@@ -70,7 +70,7 @@ func TestCallsGoToTheNodeWithTheirProgram(t *testing.T) {
 
 		s.arrive("f", 20)
 		time.Sleep(40 * time.Second)
-		if got := s.stats("f"); got.Done != 20 || len(s.runs("f")) > 22 {
+		if got := s.Stats("f"); got.Done != 20 || len(s.runs("f")) > 22 {
 			t.Errorf("%+v after %d runs, want 20 done, and one run on each other node", got, len(s.runs("f")))
 		}
 	})
@@ -92,13 +92,13 @@ func waitsForInstallation(t *testing.T, installer string, others ...string) {
 
 		s.arrive("f", 1)
 		time.Sleep(time.Hour)
-		if got := s.stats("f"); got.Done+got.Failed != 0 || len(s.runs("f")) > 65 {
+		if got := s.Stats("f"); got.Done+got.Failed != 0 || len(s.runs("f")) > 65 {
 			t.Errorf("%+v after %d runs, want a wait with one run in a minute", got, len(s.runs("f")))
 		}
 
 		installedOn.Store(installer)
 		time.Sleep(4 * time.Minute)
-		if got := s.stats("f"); got.Done != 1 {
+		if got := s.Stats("f"); got.Done != 1 {
 			t.Errorf("%+v after the installation", got)
 		}
 	})

@@ -9,26 +9,27 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
+	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 )
 
 func TestMoveIntoMovedFolderArrivesOnce(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
 		for _, name := range []string{"march/a", "march/c", "march/deep/z", "b", "y", "box/d"} {
-			c.write("/desk/"+name, "x")
+			c.Write("/desk/"+name, "x")
 		}
 		// The events of a watch stay in the queue.
 		on := []fs.Match{{Events: fs.EventArrive | fs.EventFolder, Globs: []string{"/in/**"}}}
 		watch := fs.Trigger{Name: "watch:w", Version: "watch", Disabled: true, On: on}
-		c.do(&fs.PutTrigger{Trigger: watch, Source: []byte("no script")})
+		c.Do(&fs.PutTrigger{Trigger: watch, Source: []byte("no script")})
 		c.move("/desk/march", "/in")
 		time.Sleep(time.Millisecond)
 		c.move("/desk/b", "/in/b")
 		c.move("/desk/y", "/in/deep/y")
 		c.move("/desk/box", "/in/box")
-		c.change(func(w world) error { return w.Chmod("/in/c", 0o600) })
+		c.change(func(w testcluster.World) error { return w.Chmod("/in/c", 0o600) })
 		c.run()
-		defer c.stop()
+		defer c.Stop()
 		time.Sleep(time.Second)
 
 		got, _ := c.waitingFor(watch.Name)
@@ -44,21 +45,21 @@ func TestMovedFolderIsExpandedWhileItsFunctionWaits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			testkit.Simulate(t, func(t *testing.T) {
 				c := newClusterWith(t, new(recordingPool))
-				c.write("/in/box/deep/a", "x")
+				c.Write("/in/box/deep/a", "x")
 				on := []fs.Match{{Events: fs.EventRename | fs.EventFolder, Globs: []string{"/in/**/a"}}}
 				mirror := fs.Trigger{Name: "mirror", Version: "v", Disabled: true, On: on}
-				c.do(&fs.PutTrigger{Trigger: mirror, Source: []byte("no script")})
+				c.Do(&fs.PutTrigger{Trigger: mirror, Source: []byte("no script")})
 				earlier := &fs.Enqueue{Trigger: mirror.Name, Event: fs.Event{Type: fs.EventRename, Path: "/earlier"}}
 				for ops := range slices.Chunk(slices.Repeat([]fs.Op{earlier}, backlog), 100) {
-					c.do(ops...)
+					c.Do(ops...)
 				}
 				c.run()
-				defer c.stop()
+				defer c.Stop()
 				c.move("/in/box", "/out")
 				time.Sleep(time.Second)
-				c.change(func(w world) error { return w.Remove("/out/deep/a") })
+				c.change(func(w testcluster.World) error { return w.Remove("/out/deep/a") })
 
-				waiting, err := c.meta.Waiting(t.Context(), mirror.Name, fs.InvocationID(backlog), 10, false)
+				waiting, err := c.Meta.Waiting(t.Context(), mirror.Name, fs.InvocationID(backlog), 10, false)
 				must(t, err)
 				if !slices.ContainsFunc(waiting, func(inv fs.Invocation) bool { return inv.Event.OldPath == "/in/box/deep/a" }) {
 					t.Errorf("no event has the file's old path: %+v", waiting)
@@ -72,35 +73,35 @@ func TestMovedFolderIsExpandedWhileItsFunctionWaits(t *testing.T) {
 func TestOpenedTreeArrivesOnce(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
-		c.do(&fs.SetHistory{Mode: fs.HistoryOn})
+		c.Do(&fs.SetHistory{Mode: fs.HistoryOn})
 		chmod := func(mode iofs.FileMode, folders ...string) {
 			for _, p := range folders {
-				c.change(func(w world) error { return w.Chmod(p, mode) })
+				c.change(func(w testcluster.World) error { return w.Chmod(p, mode) })
 			}
 		}
 		tree := []string{"/in", "/in/x", "/in/x/y"}
 		for _, dir := range tree {
-			c.write(dir+"/f", "x")
+			c.Write(dir+"/f", "x")
 		}
 		chmod(0o700, tree...)
 		f := fs.Trigger{
 			Name: "f", Version: "v", Disabled: true, Owner: fs.Cred{UID: ada, GID: ada},
 			On: []fs.Match{{Events: fs.EventArrive | fs.EventRestricted, Globs: []string{"/in/**"}}},
 		}
-		c.do(&fs.PutTrigger{Trigger: f, Source: []byte("no script")})
+		c.Do(&fs.PutTrigger{Trigger: f, Source: []byte("no script")})
 		c.run()
-		defer c.stop()
+		defer c.Stop()
 		chmod(0o755, tree...)
 		time.Sleep(time.Second)
 
 		// The events of a watch stay in the queue.
 		_, ids := c.waitingFor(f.Name)
 		f.Name = "watch:w"
-		c.do(&fs.PutTrigger{Trigger: f, Source: []byte("no script")})
-		c.do(&fs.Requeue{IDs: ids, To: f.Name})
+		c.Do(&fs.PutTrigger{Trigger: f, Source: []byte("no script")})
+		c.Do(&fs.Requeue{IDs: ids, To: f.Name})
 		time.Sleep(time.Second)
 		chmod(0o700, "/in")
-		c.write("/in/x/new", "x")
+		c.Write("/in/x/new", "x")
 		chmod(0o755, "/in")
 		time.Sleep(time.Second)
 

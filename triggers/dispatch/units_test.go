@@ -18,20 +18,20 @@ const pairRule = "ready /in/*.a\n//wake:needs {stem}.b"
 
 func TestPairIsSentAgain(t *testing.T) {
 	withRule(t, pairRule+" config", joins, func(t *testing.T, s *stage) {
-		s.write("/in/config", "1")
+		s.Write("/in/config", "1")
 		s.paused(func() {
-			s.write("/in/x.a", "a")
-			s.write("/in/x.b", "b")
+			s.Write("/in/x.a", "a")
+			s.Write("/in/x.b", "b")
 		})
 		s.wantCollected("ab")
 
-		s.write("/in/x.a", "A")
+		s.Write("/in/x.a", "A")
 		s.wantCollected("ab", "Ab")
-		s.write("/in/x.b", "B")
-		s.write("/in/config", "2")
+		s.Write("/in/x.b", "B")
+		s.Write("/in/config", "2")
 		s.wantCollected("ab", "Ab", "AB")
 
-		s.write("/in/config", "3")
+		s.Write("/in/config", "3")
 		s.wantCollected("ab", "Ab", "AB")
 		if results, _ := s.results(); results != "done done done" {
 			t.Errorf("the log has: %s", results)
@@ -44,8 +44,8 @@ func TestOwnChangeOfMateRerunsNothing(t *testing.T) {
 		return errors.Join(collect(c, e.Path), c.WriteFile("/in/x.b", []byte("checked")))
 	})
 	withRule(t, pairRule, play, func(t *testing.T, s *stage) {
-		s.write("/in/x.b", "b")
-		s.write("/in/x.a", "a")
+		s.Write("/in/x.b", "b")
+		s.Write("/in/x.a", "a")
 		s.wantCollected("a")
 	})
 }
@@ -58,12 +58,12 @@ func TestMateRevivesDeadLetter(t *testing.T) {
 		return collect(c, e.Path, "/in/x.b")
 	})
 	withRule(t, pairRule+"\n//wake:attempts 1", play, func(t *testing.T, s *stage) {
-		s.write("/in/x.b", "bad")
-		s.write("/in/x.a", "a")
+		s.Write("/in/x.b", "bad")
+		s.Write("/in/x.a", "a")
 		s.wantCollected()
 		s.wantStats("f", 0, 1, 1, 0)
 
-		s.write("/in/x.b", "b")
+		s.Write("/in/x.b", "b")
 		s.wantCollected("ab")
 		s.wantStats("f", 1, 1, 0, 0)
 	})
@@ -76,14 +76,14 @@ func TestSettleCoversTheUnit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRule(t, tt.rule+"\n//wake:settle 30s", gathers, func(t *testing.T, s *stage) {
-				s.write(tt.part, "o")
-				s.write(tt.head, "o")
+				s.Write(tt.part, "o")
+				s.Write(tt.head, "o")
 				time.Sleep(20 * time.Second)
 				s.wantCollected("oo")
 
-				s.write(tt.head, "n")
+				s.Write(tt.head, "n")
 				s.wantCollected("oo")
-				s.write(tt.part, "n")
+				s.Write(tt.part, "n")
 				s.wantCollected("oo")
 				s.wantCollected("oo", "nn")
 			})
@@ -96,29 +96,21 @@ func TestOwnChangeReplacesNoSettlingEvent(t *testing.T) {
 		return errors.Join(collect(c, e.Path), c.WriteFile("/in/b", []byte("own")))
 	})
 	withRule(t, "ready /in/*\n//wake:settle 30s\n//wake:ignore own", play, func(t *testing.T, s *stage) {
-		s.write("/in/a", "a")
+		s.Write("/in/a", "a")
 		s.wantCollected()
-		s.write("/in/b", "b")
+		s.Write("/in/b", "b")
 		time.Sleep(2 * time.Minute)
 		s.wantCollected("a", "own")
 	})
 }
 
-func (w *writer) append(text string) *writer {
-	w.c.t.Helper()
-	extent := fs.Extent{Off: w.size, Len: int64(len(text)), Inline: []byte(text)}
-	w.c.do(&fs.Commit{Ino: w.ino, Append: true, Base: w.size, Extents: []fs.Extent{extent}})
-	w.size += int64(len(text))
-	return w
-}
-
 // The gate waits for no file that the call would accept.
 func TestMarkerToleratesLogsAndLeftovers(t *testing.T) {
 	withRule(t, "ready /runs/*/done\n//wake:needs .", gathers, func(t *testing.T, s *stage) {
-		s.open("/runs/1/.data.xKTx2z").add("1").kill()
-		s.open("/runs/1/instrument").append("2")
-		s.open("/runs/1/monitor.log").add("3").kill()
-		s.write("/runs/1/done", "")
+		s.Open("/runs/1/.data.xKTx2z").Add("1").Kill()
+		s.Open("/runs/1/instrument").Append("2")
+		s.Open("/runs/1/monitor.log").Add("3").Kill()
+		s.Write("/runs/1/done", "")
 		s.wantCollected("123")
 
 		if _, e := s.results(); !strings.Contains(e.Output, `wakefs: "/runs/1/monitor.log" is unfinished`) {
@@ -131,9 +123,9 @@ func TestDoubtfulNameArrivesIfItStays(t *testing.T) {
 	for _, rule := range []string{"ready,remove /in/*", "arrive /in/* !temporary"} {
 		t.Run(rule[:5], func(t *testing.T) {
 			withRule(t, rule, copies, func(t *testing.T, s *stage) {
-				s.write("/in/20270100", "numbered")
-				s.write("/in/4CCA4100", "saved")
-				s.write("/in/a.txt.0000000005", "abandoned")
+				s.Write("/in/20270100", "numbered")
+				s.Write("/in/4CCA4100", "saved")
+				s.Write("/in/a.txt.0000000005", "abandoned")
 				time.Sleep(5 * time.Second)
 
 				s.move("/in/4CCA4100", "/in/book.xls")
@@ -170,19 +162,19 @@ var packs = each(func(c *wake.Context, e wake.Event) error {
 
 func TestQuietFolder(t *testing.T) {
 	withRule(t, quietRule, packs, func(t *testing.T, s *stage) {
-		s.write("/runs/loose", "x")
+		s.Write("/runs/loose", "x")
 		for _, name := range []string{"1", "2", "below/3"} {
-			s.write("/runs/a/"+name, path.Base(name))
+			s.Write("/runs/a/"+name, path.Base(name))
 			s.wantCollected()
 			s.wantReasons("it waits until the file has settled")
 		}
 		s.wantCollected("123")
 
-		s.write("/runs/a/.DS_Store", "x")
-		s.write("/runs/a/server.pid", "x")
+		s.Write("/runs/a/.DS_Store", "x")
+		s.Write("/runs/a/server.pid", "x")
 		s.wantReasons()
 
-		s.write("/runs/a/late", "4")
+		s.Write("/runs/a/late", "4")
 		time.Sleep(20 * time.Second)
 		s.wantCollected("123", "1234")
 		const note = `wakefs: "/runs/a" was handled before, and runs again; its newest file is "/runs/a/late"`
@@ -201,18 +193,18 @@ func TestQuietFolderWaits(t *testing.T) {
 	}{
 		"a removal":        {func(s *stage) { s.remove("/runs/a/2") }, "1"},
 		"a move out of it": {func(s *stage) { s.move("/runs/a/2", "/elsewhere/2") }, "1"},
-		"a temporary file": {func(s *stage) { s.write("/runs/a/.3.xKTx2z", "3") }, "12"},
-		"a log that grows": {func(s *stage) { s.open("/runs/a/3").append("3") }, "123"},
+		"a temporary file": {func(s *stage) { s.Write("/runs/a/.3.xKTx2z", "3") }, "12"},
+		"a log that grows": {func(s *stage) { s.Open("/runs/a/3").Append("3") }, "123"},
 		"a new name":       {func(s *stage) { s.move("/runs/a", "/runs/b") }, "12"},
 		"a folder moved in": {func(s *stage) {
-			s.write("/elsewhere/d/3", "3")
+			s.Write("/elsewhere/d/3", "3")
 			s.move("/elsewhere/d", "/runs/a/d")
 		}, "123"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRule(t, quietRule, packs, func(t *testing.T, s *stage) {
-				s.write("/runs/a/1", "1")
-				s.write("/runs/a/2", "2")
+				s.Write("/runs/a/1", "1")
+				s.Write("/runs/a/2", "2")
 				s.wantCollected()
 
 				tt.change(s)
@@ -225,17 +217,17 @@ func TestQuietFolderWaits(t *testing.T) {
 
 func TestQuietFolderMustBeWhole(t *testing.T) {
 	withRule(t, quietRule, packs, func(t *testing.T, s *stage) {
-		s.open("/runs/a/server.pid").add("x")
-		s.write("/runs/a/1", "1")
-		w := s.open("/runs/a/2").add("2")
+		s.Open("/runs/a/server.pid").Add("x")
+		s.Write("/runs/a/1", "1")
+		w := s.Open("/runs/a/2").Add("2")
 		time.Sleep(time.Minute)
 		s.wantReasons(`it waits until "/runs/a/2" is closed`)
 
-		w.kill()
+		w.Kill()
 		time.Sleep(time.Minute)
 		s.wantReasons(`it waits until "/runs/a/2" is written again, which is unfinished: cp was killed`)
 
-		s.open("/runs/a/2").add("3").close()
+		s.Open("/runs/a/2").Add("3").Close()
 		s.wantCollected()
 		s.wantCollected("123")
 	})
@@ -246,11 +238,11 @@ func TestLatePartOfTakenFolderIsHeld(t *testing.T) {
 		return errors.Join(collectFolder(c, e.Path), c.RemoveAll(e.Path))
 	})
 	withRule(t, quietRule, play, func(t *testing.T, s *stage) {
-		s.write("/runs/a/1", "1")
+		s.Write("/runs/a/1", "1")
 		time.Sleep(time.Minute)
-		s.files.Changed(fs.Change{})
+		s.Files.Changed(fs.Change{})
 		for _, name := range []string{"2", "3"} {
-			s.write("/runs/a/"+name, name)
+			s.Write("/runs/a/"+name, name)
 			time.Sleep(time.Minute)
 		}
 		s.wantCollected("1")
@@ -259,14 +251,14 @@ func TestLatePartOfTakenFolderIsHeld(t *testing.T) {
 		if len(letters) != 1 || !strings.Contains(letters[0].Error, "may be only a late part") {
 			t.Fatalf("the dead letters are %+v", letters)
 		}
-		s.do(&fs.Requeue{IDs: []fs.InvocationID{letters[0].ID}})
+		s.Do(&fs.Requeue{IDs: []fs.InvocationID{letters[0].ID}})
 		s.wantCollected("1", "23")
 	})
 }
 
 func TestEmptiedFolderGetsNoCall(t *testing.T) {
 	withRule(t, quietRule, packs, func(t *testing.T, s *stage) {
-		s.write("/runs/a/1", "1")
+		s.Write("/runs/a/1", "1")
 		s.remove("/runs/a/1")
 		time.Sleep(time.Minute)
 		if results, e := s.results(); results != "dropped" || e.Error != "the folder has no file" {
@@ -285,20 +277,20 @@ func TestQuietFoldersCostNothing(t *testing.T) {
 		o.Meta = viewCounter{o.Meta, &views}
 		o.Window = 4
 		c.d = NewDispatcher(o)
-		c.keepAlive()
+		c.KeepAlive()
 		c.deploy("f", "//wake:on ready /runs/*/\n//wake:settle 2m\n"+handle)
 		c.run()
 
 		for i := range 2 * folders {
-			c.write(fmt.Sprintf("/runs/%d/%d", i%folders, i), "x")
+			c.Write(fmt.Sprintf("/runs/%d/%d", i%folders, i), "x")
 		}
 		time.Sleep(119 * time.Second)
-		if s := c.stats("f"); views.Load() != 0 || s.Backlog != folders {
+		if s := c.Stats("f"); views.Load() != 0 || s.Backlog != folders {
 			t.Errorf("%d views were opened for %d events", views.Load(), s.Backlog)
 		}
 
 		time.Sleep(10 * time.Second)
-		if s := c.stats("f"); s.Done != folders || s.Backlog != 0 {
+		if s := c.Stats("f"); s.Done != folders || s.Backlog != 0 {
 			t.Errorf("after the settle time: %+v", s)
 		}
 	})

@@ -16,14 +16,14 @@ func TestUnnamedWatchHidesNoGap(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
 		q := funcapi.WatchRequest{Name: "w", Events: "arrive", Globs: []string{"/*"}, NoWait: true}
 		askNewLeader := func() ([]funcapi.WatchEvent, error) {
-			w, err := watch.NewWatches(t.Context(), c.meta, func(fs.Ino) bool { return false }, c.clock)
+			w, err := watch.NewWatches(t.Context(), c.Meta, func(fs.Ino) bool { return false }, c.Clock)
 			must(t, err)
 			return w.Next(t.Context(), q)
 		}
 		_, err := askNewLeader()
 		must(t, err)
 		q.Started = true
-		c.write("/a", "x")
+		c.Write("/a", "x")
 		if events, err := askNewLeader(); len(events) != 1 {
 			t.Errorf("after an election: %v, %v", events, err)
 		}
@@ -38,14 +38,14 @@ func TestUnnamedWatchHidesNoGap(t *testing.T) {
 func TestWatchWithoutWaitingOutlastsStall(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
-		c.keepAlive()
-		w, err := watch.NewWatches(t.Context(), slowQueue{c.meta, 2 * watch.WatchPoll}, func(fs.Ino) bool { return false }, c.clock)
+		c.KeepAlive()
+		w, err := watch.NewWatches(t.Context(), slowQueue{c.Meta, 2 * watch.WatchPoll}, func(fs.Ino) bool { return false }, c.Clock)
 		must(t, err)
 		q := funcapi.WatchRequest{Name: "w", Keep: true, Events: "arrive", Globs: []string{"/*"}, NoWait: true}
 		_, err = w.Next(t.Context(), q)
 		must(t, err)
 
-		c.write("/a", "x")
+		c.Write("/a", "x")
 		if events, err := w.Next(t.Context(), q); len(events) != 1 {
 			t.Errorf("the events are %v, %v; want one", events, err)
 		}
@@ -55,8 +55,8 @@ func TestWatchWithoutWaitingOutlastsStall(t *testing.T) {
 func TestWatchForWholeFiles(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
-		c.keepAlive()
-		w, err := watch.NewWatches(t.Context(), c.d.o.Feed, nil, c.clock)
+		c.KeepAlive()
+		w, err := watch.NewWatches(t.Context(), c.d.o.Feed, nil, c.Clock)
 		must(t, err)
 		q := funcapi.WatchRequest{Name: "w", Keep: true, Events: "ready", Globs: []string{"/*"}}
 		want := func(delivered string) {
@@ -76,20 +76,20 @@ func TestWatchForWholeFiles(t *testing.T) {
 		want("")
 
 		for i := range watch.WatchPage + 1 {
-			c.open(fmt.Sprint("/half", i)).add("1").kill()
+			c.Open(fmt.Sprint("/half", i)).Add("1").Kill()
 		}
-		c.write("/gone", "x")
+		c.Write("/gone", "x")
 		c.remove("/gone")
-		c.write("/open", "1")
-		open := c.open("/open")
-		c.write("/twice", "1")
-		c.write("/twice", "12")
+		c.Write("/open", "1")
+		open := c.Open("/open")
+		c.Write("/twice", "1")
+		c.Write("/twice", "12")
 		want("/twice 2;")
 
-		time.AfterFunc(time.Second, open.close)
+		time.AfterFunc(time.Second, open.Close)
 		want("/open 1;")
 
-		c.open("/half0").add("2").close()
+		c.Open("/half0").Add("2").Close()
 		want("/half0 2;")
 	})
 }

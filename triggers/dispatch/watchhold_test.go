@@ -22,7 +22,7 @@ var durableRule = funcapi.WatchRequest{Name: "w", Keep: true, Events: "ready", G
 
 func newDurableWatch(t *testing.T) *durableWatch {
 	w := &durableWatch{cluster: newClusterWith(t, new(recordingPool))}
-	w.keepAlive()
+	w.KeepAlive()
 	w.elect()
 	w.ask("a", func(q *funcapi.WatchHoldRequest) { q.Take = true })
 	return w
@@ -30,36 +30,36 @@ func newDurableWatch(t *testing.T) *durableWatch {
 
 func (w *durableWatch) elect() {
 	var err error
-	w.leader, err = watch.NewWatches(w.t.Context(), w.d.o.Feed, nil, w.clock)
-	must(w.t, err)
+	w.leader, err = watch.NewWatches(w.T.Context(), w.d.o.Feed, nil, w.Clock)
+	must(w.T, err)
 }
 
 func (w *durableWatch) ask(client string, change func(*funcapi.WatchHoldRequest)) funcapi.WatchHold {
-	w.t.Helper()
+	w.T.Helper()
 	q := funcapi.WatchHoldRequest{WatchRequest: durableRule, Client: funcapi.WatchHolder{ID: client}}
 	if change != nil {
 		change(&q)
 	}
-	h, err := w.leader.Hold(w.t.Context(), q)
-	must(w.t, err)
+	h, err := w.leader.Hold(w.T.Context(), q)
+	must(w.T, err)
 	return h
 }
 
 // wantHold compares the holder, and the path and failed attempts of each event.
 func (w *durableWatch) wantHold(h funcapi.WatchHold, want string) {
-	w.t.Helper()
+	w.T.Helper()
 	got := h.Holder.ID + ":"
 	for _, e := range h.Events {
 		got += fmt.Sprint(" ", e.Path, " ", e.Attempts)
 	}
 	if got != want {
-		w.t.Fatalf("the response is %q, want %q", got, want)
+		w.T.Fatalf("the response is %q, want %q", got, want)
 	}
 }
 
 func (w *durableWatch) letters() []fs.Invocation {
-	list, err := w.meta.DeadLetters(w.t.Context(), "", 0, 10)
-	must(w.t, err)
+	list, err := w.Meta.DeadLetters(w.T.Context(), "", 0, 10)
+	must(w.T, err)
 	return list
 }
 
@@ -77,7 +77,7 @@ func TestDurableWatchHasOneHolder(t *testing.T) {
 		w := newDurableWatch(t)
 		take := func(q *funcapi.WatchHoldRequest) { q.Take = true }
 		w.wantHold(w.ask("b", func(q *funcapi.WatchHoldRequest) { q.Globs = []string{"/other"} }), "a:")
-		w.write("/f", "x")
+		w.Write("/f", "x")
 		first := w.ask("a", nil)
 		w.wantHold(first, "a: /f 0")
 
@@ -109,7 +109,7 @@ func TestWatchGivesNoEventsToReleasedHolder(t *testing.T) {
 		w := newDurableWatch(t)
 		time.AfterFunc(time.Second, func() {
 			w.ask("b", func(q *funcapi.WatchHoldRequest) { q.Take, q.Replaces = true, "a" })
-			w.write("/f", "x")
+			w.Write("/f", "x")
 		})
 		w.wantHold(w.ask("a", func(q *funcapi.WatchHoldRequest) { q.NoWait = false }), "b:")
 		time.Sleep(time.Second) // until the write has returned
@@ -119,7 +119,7 @@ func TestWatchGivesNoEventsToReleasedHolder(t *testing.T) {
 func TestWatchOfEarlierReleaseStandsBy(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		w := newDurableWatch(t)
-		w.write("/f", "x")
+		w.Write("/f", "x")
 		q := durableRule
 		if events, err := w.leader.Next(t.Context(), q); fs.KindOf(err) != fs.KindWouldBlock {
 			t.Errorf("with --once: %v, %v", events, err)
@@ -140,8 +140,8 @@ func TestWatchOfEarlierReleaseStandsBy(t *testing.T) {
 func TestWatchKeepsAttemptsAndDeadLetters(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		w := newDurableWatch(t)
-		w.write("/bad", "x")
-		w.write("/good", "x")
+		w.Write("/bad", "x")
+		w.Write("/good", "x")
 		id := w.ask("a", nil).Events[0].ID
 		for range 2 { // as after a lost response
 			w.wantHold(w.ask("a", func(q *funcapi.WatchHoldRequest) {
@@ -150,7 +150,7 @@ func TestWatchKeepsAttemptsAndDeadLetters(t *testing.T) {
 			}), "a: /bad 1")
 			w.elect()
 		}
-		if inv, err := w.meta.Invocation(t.Context(), id); err != nil || len(inv.Error) > 2000 {
+		if inv, err := w.Meta.Invocation(t.Context(), id); err != nil || len(inv.Error) > 2000 {
 			t.Errorf("an error of %d bytes is stored: %v", len(inv.Error), err)
 		}
 
@@ -170,7 +170,7 @@ func TestWatchKeepsAttemptsAndDeadLetters(t *testing.T) {
 			q.Done = []fs.InvocationID{good.Events[0].ID, good.Events[0].ID, id}
 		}), "a: /bad 0")
 		time.Sleep(time.Second) // until the retry has returned
-		if s := w.stats("watch:w"); s.Done != 1 || s.Failed != 2 || s.Dead != 0 {
+		if s := w.Stats("watch:w"); s.Done != 1 || s.Failed != 2 || s.Dead != 0 {
 			t.Errorf("the counters are %+v", s)
 		}
 	})
@@ -179,12 +179,12 @@ func TestWatchKeepsAttemptsAndDeadLetters(t *testing.T) {
 func TestWatchLetterEndsWithItsCause(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		w := newDurableWatch(t)
-		w.write("/other", "x")
+		w.Write("/other", "x")
 		other := w.giveUp()
 		for range 2 { // the leader reads the letters once, and then keeps track
-			w.write("/f", "bad")
+			w.Write("/f", "bad")
 			w.giveUp()
-			w.write("/f", "corrected")
+			w.Write("/f", "corrected")
 			corrected := w.ask("a", nil).Events[0].ID
 			w.ask("a", func(q *funcapi.WatchHoldRequest) { q.Done = []fs.InvocationID{corrected} })
 			if dead := w.letters(); len(dead) != 1 || dead[0].ID != other {

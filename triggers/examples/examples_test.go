@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
@@ -167,7 +168,7 @@ func TestLibraryRuns(t *testing.T) {
 			budget.CPU += 20 * time.Second // for a slow machine under the race detector
 			for range 2 {
 				e := w.Event(tt.event, tt.path)
-				out, err := pool.Invoke(t.Context(), prog, e, 1, budget, w.Host)
+				out, err := pool.Invoke(t.Context(), prog, e, 1, budget, testhost.Of(w.Host))
 				if err != nil || out.Result != worker.Succeeded {
 					t.Fatalf("%+v, %v", out, err)
 				}

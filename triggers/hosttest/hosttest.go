@@ -24,9 +24,27 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
+// Files has the methods of a wake.Host that Linux has too.
+type Files interface {
+	Stat(path string, follow bool) (wake.Attr, error)
+	ReadDir(path, after string, limit int) ([]wake.Attr, error)
+	Open(path string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostFile, wake.Attr, error)
+	Mkdir(path string, perm fs.FileMode) error
+	Remove(path string) error
+	Rename(oldPath, newPath string) error
+	Symlink(target, path string) error
+	Readlink(path string) (string, error)
+	Link(oldPath, newPath string) error
+	SetAttr(path string, change wake.Change) error
+	GetXattr(path, name string) ([]byte, error)
+	SetXattr(path, name string, value []byte, flag wake.XattrFlag) error
+	ListXattr(path string) ([]string, error)
+	RemoveXattr(path, name string) error
+}
+
 // Run replays every transcript in dir, each on a new Host. dir is the path from the caller to this
 // package's testdata.
-func Run(t *testing.T, dir string, newHost func(t *testing.T) wake.Host) {
+func Run(t *testing.T, dir string, newHost func(t *testing.T) Files) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.txt"))
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
@@ -38,7 +56,7 @@ func Run(t *testing.T, dir string, newHost func(t *testing.T) wake.Host) {
 				t.Fatal(err)
 			}
 			s := &session{
-				Host: newHost(t), files: map[string]wake.HostFile{}, inos: map[uint64]int{}, versions: map[uint64]uint64{},
+				Files: newHost(t), files: map[string]wake.HostFile{}, inos: map[uint64]int{}, versions: map[uint64]uint64{},
 			}
 			var out strings.Builder
 			for i, line := range strings.Split(strings.TrimSuffix(string(text), "\n"), "\n") {
@@ -72,7 +90,7 @@ const arrow = "→ "
 
 // session is the state of one transcript.
 type session struct {
-	wake.Host
+	Files
 	files    map[string]wake.HostFile // open files, by the names that the transcript gives them
 	inos     map[uint64]int           // inode numbers, renumbered in order of appearance
 	versions map[uint64]uint64        // last seen version of each inode

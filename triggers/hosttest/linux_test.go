@@ -32,7 +32,7 @@ func TestLinux(t *testing.T) {
 	}
 
 	roots := t.TempDir() // removed by this test; the subtests cannot see it after chroot
-	Run(t, "testdata", func(t *testing.T) wake.Host {
+	Run(t, "testdata", func(t *testing.T) Files {
 		if strings.HasSuffix(t.Name(), "/limits") {
 			t.Skip("ext4 has different limits")
 		}

@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -14,20 +15,21 @@ import (
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/run/internal/tail"
+	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // This file looks after calls while they run: it reports their progress, and ends those that can no
 // longer commit.
 
-// A LiveHost is the host of a running function, with the methods by which the Pool keeps its Runner
-// informed.
+// A LiveHost is the worker.Host of a running function.
 type LiveHost struct {
 	*host.Host
 	usageReader
 	*rejections
 	*postponements
 	*ownProblems
+	spec      *script.Spec
 	id        fs.InvocationID // the call's first
 	RunsAs    fs.Cred         // as when the call began
 	failure   string          // see FailureOf
@@ -39,8 +41,17 @@ type LiveHost struct {
 	attention    func() ([]wake.Problem, error)
 }
 
-// Programs ask a host for its owner at run time, so a field of that name must not hide the method.
-var _ interface{ Owner() uint32 } = (*LiveHost)(nil)
+// Unit implements wake.Host.
+func (l *LiveHost) Unit(file string, skip []string) (own, sources []string, err error) {
+	sources, err = l.Samples(append(l.spec.NeedsOf(file), file), skip)
+	return l.spec.OwnNeedsOf(file), sources, err
+}
+
+// RunCommand implements wake.Host for code in the node's own process, which must start no program.
+// A function's request does not come here: the Pool serves that, within the call's budget.
+func (l *LiveHost) RunCommand(*wake.Cmd) (wake.Exit, error) {
+	return wake.Exit{}, fmt.Errorf("only a function in a worker can start a program: %w", wake.ErrNotSupported)
+}
 
 // Attention implements wake.Monitor.
 func (l *LiveHost) Attention() ([]wake.Problem, error) { return l.attention() }

@@ -17,7 +17,7 @@ import (
 // A Pool executes functions. *worker.Pool implements it with processes, and documents the methods.
 type Pool interface {
 	InvokeBatch(ctx context.Context, prog *script.Program, events []wake.Event, attempt int, budget wake.Budget,
-		host wake.Host) (worker.Outcome, error)
+		host worker.Host) (worker.Outcome, error)
 	Load(ctx context.Context, prog *script.Program) (worker.Outcome, error)
 	Warm()
 }

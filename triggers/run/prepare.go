@@ -99,6 +99,7 @@ func (a *attempt) newLiveHost(ctx context.Context) *LiveHost {
 		usageReader: r.usageReader(ctx, t, spec),
 		rejections:  &rejections{call: a.call, redact: redact, reasons: map[int]string{}},
 		ownProblems: r.ownProblems(ctx, t, redact, a.dryRun),
+		spec:        spec,
 		id:          a.call[0].ID,
 		RunsAs:      t.Owner,
 		failure:     FailureOf(spec, &a.call[0]),

@@ -2,7 +2,7 @@ package wake
 
 import "fmt"
 
-// Stepper is an optional Host interface for calls that work in steps.
+// Stepper is the part of a Host for calls that work in steps.
 type Stepper interface {
 	Again() error
 }
@@ -22,9 +22,5 @@ func (c *Context) Again() error {
 		return fmt.Errorf("again: %w", err)
 	}
 
-	stepper, ok := c.host.(Stepper)
-	if !ok {
-		return fmt.Errorf("again: %w", ErrNotSupported)
-	}
-	return stepper.Again()
+	return c.host.Again()
 }

@@ -14,7 +14,7 @@ type Problem struct {
 // MaxProblems is how many entries [Context.Attention] returns at most.
 const MaxProblems = 500
 
-// Monitor is an optional Host interface that provides the state of the cluster. Its error messages
+// Monitor is the part of a Host that provides the state of the cluster. Its error messages
 // are meant for users. An error matches fs.ErrPermission if the function may not ask.
 type Monitor interface {
 	Attention() ([]Problem, error)
@@ -30,9 +30,5 @@ func (c *Context) Attention() ([]Problem, error) {
 		return nil, fmt.Errorf("status: %w", err)
 	}
 
-	monitor, ok := c.host.(Monitor)
-	if !ok {
-		return nil, fmt.Errorf("status: %w", ErrNotSupported)
-	}
-	return monitor.Attention()
+	return c.host.Attention()
 }

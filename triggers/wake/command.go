@@ -134,7 +134,7 @@ type Terminal struct {
 // MaxCommand is the maximum size of a Cmd's arguments, environment and paths together, in bytes.
 const MaxCommand = 512 << 10
 
-// Commands is an optional Host interface that runs programs. Its error messages are meant for
+// Commands is the part of a Host that runs programs. Its error messages are meant for
 // users.
 type Commands interface {
 	// RunCommand runs a program to its end. cmd.Stdout and cmd.Stderr are not nil, and are used by
@@ -219,10 +219,6 @@ func (cmd *Cmd) Run() error {
 	for _, w := range c.writersAt("/") {
 		w.flush()
 	}
-	host, ok := c.host.(Commands)
-	if !ok {
-		return fmt.Errorf("run %s: %w", name, ErrNotSupported)
-	}
 	stdout, stderr := &lineLogger{c: c}, &lineLogger{c: c}
 	defer stderr.flush()
 	defer stdout.flush()
@@ -237,7 +233,7 @@ func (cmd *Cmd) Run() error {
 	} else if sameWriter(cmd.Stdout, cmd.Stderr) {
 		run.Stdout = tail // the host then keeps the order of the two
 	}
-	exit, err := host.RunCommand(&run)
+	exit, err := c.host.RunCommand(&run)
 	cmd.exit = exit
 	c.programCPU.Add(int64(exit.Used.CPU))
 	c.read.Add(exit.Used.Read)

@@ -165,30 +165,13 @@ func (c *Context) Log(args ...any) { c.inv.Log(strings.TrimSuffix(fmt.Sprintln(a
 // Logf adds a line to the invocation's log, formatted like fmt.Sprintf.
 func (c *Context) Logf(format string, args ...any) { c.inv.Log(fmt.Sprintf(format, args...)) }
 
-// wholeReader and wholeWriter are optional Host interfaces that read or write a small file in one
-// request.
-type wholeReader interface {
-	// ReadWhole returns the contents of a file of at most maxIO bytes. For a larger file it returns
-	// nil, false.
-	ReadWhole(path string) (data []byte, whole bool, err error)
-}
-
-type wholeWriter interface {
-	// WriteWhole replaces the contents of a file with data, which is at most maxIO bytes long.
-	WriteWhole(path string, data []byte, perm fs.FileMode) error
-}
-
-// readWhole reads a small file in one request if the host supports it.
+// readWhole reads a small file in one request.
 func (c *Context) readWhole(name string) (data []byte, whole bool, err error) {
-	h, ok := c.host.(wholeReader)
-	if !ok {
-		return nil, false, nil
-	}
 	p, err := c.begin("read", name)
 	if err != nil {
 		return nil, false, err
 	}
-	data, whole, err = h.ReadWhole(p)
+	data, whole, err = c.host.ReadWhole(p)
 	if err != nil {
 		return nil, false, pathErr("open", name, err)
 	}
@@ -228,12 +211,12 @@ func (c *Context) ReadFile(name string) ([]byte, error) {
 // and missing parent directories with mode 0755. For data derived from other files, use
 // [Context.WriteFileFrom], which keeps private data private.
 func (c *Context) WriteFile(name string, data []byte) error {
-	if h, ok := c.host.(wholeWriter); ok && len(data) <= maxIO {
+	if len(data) <= maxIO {
 		p, err := c.begin("create", name)
 		if err != nil {
 			return err
 		}
-		err = c.withParents(p, func() error { return h.WriteWhole(p, data, 0o644) })
+		err = c.withParents(p, func() error { return c.host.WriteWhole(p, data, 0o644) })
 		if err != nil {
 			return pathErr("create", name, err)
 		}
@@ -321,7 +304,9 @@ func (c *Context) Readlink(name string) (string, error) {
 
 // Mkdir creates a directory with mode 0755, or with the default ACL of its parent if that has one.
 // The parent must exist.
-func (c *Context) Mkdir(name string) error { return c.onPath("mkdir", name, c.makeDir) }
+func (c *Context) Mkdir(name string) error {
+	return c.onPath("mkdir", name, func(p string) error { return c.host.MakeDir(p, false) })
+}
 
 // Chmod sets a file's permission bits and its setuid, setgid and sticky bits.
 func (c *Context) Chmod(name string, mode fs.FileMode) error {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Dialer is an optional Host interface that makes TCP connections. Its error messages are meant for
+// Dialer is the part of a Host that makes TCP connections. Its error messages are meant for
 // users. An error matches fs.ErrPermission if the script's directives or the node do not allow the
 // connection.
 type Dialer interface {
@@ -49,11 +49,7 @@ func (c *Context) Dial(address string) (*Conn, error) {
 	if err := c.beginOutbound(0); err != nil {
 		return nil, fmt.Errorf("tcp: %w", err)
 	}
-	dialer, ok := c.host.(Dialer)
-	if !ok {
-		return nil, fmt.Errorf("tcp: %w", ErrNotSupported)
-	}
-	h, err := dialer.Dial(context.Background(), address)
+	h, err := c.host.Dial(context.Background(), address)
 	if err != nil {
 		return nil, err
 	}

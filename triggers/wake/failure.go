@@ -1,8 +1,5 @@
 package wake
 
-// failureHost is an optional Host interface that serves Context.Failure.
-type failureHost interface{ Failure() string }
-
 // Failure returns why the event has failed for good, or "" in an ordinary call. A function with
 // //wake:failures is called once more for an event that a failed call would make a dead letter.
 // None of the changes of the failed calls exist:
@@ -16,11 +13,10 @@ type failureHost interface{ Failure() string }
 // event becomes a dead letter with both errors. There is no such call for an event that was
 // canceled or held back.
 func (c *Context) Failure() string {
-	h, ok := c.host.(failureHost)
-	if !ok || c.alive() != nil {
+	if c.alive() != nil {
 		return ""
 	}
 
 	c.ops.Add(1)
-	return h.Failure()
+	return c.host.Failure()
 }

@@ -87,20 +87,17 @@ func (c *Context) Copy(src, dst string) (int64, error) {
 	return n, err
 }
 
-// share makes a new, empty file share the data of f. It returns ErrNotSupported if the Host cannot,
+// share makes a new, empty file share the data of f. It returns ErrNotSupported as Host.Share does,
 // or if f is so small that copying it is as quick.
 func (w *Writer) share(f *File) (int64, error) {
-	h, ok := w.h.(interface {
-		Share(src HostFile, size int64) (int64, error)
-	})
-	if !ok || f.Size() <= firstRead {
+	if f.Size() <= firstRead {
 		return 0, ErrNotSupported
 	}
 	if err := w.c.alive(); err != nil {
 		return 0, pathErr("write", w.path, err)
 	}
 	w.c.ops.Add(1)
-	n, err := h.Share(f.h, f.Size())
+	n, err := w.c.host.Share(w.h, f.h, f.Size())
 	w.c.read.Add(n)
 	w.c.written.Add(n)
 	if err != nil {

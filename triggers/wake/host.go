@@ -1,6 +1,7 @@
 package wake
 
 import (
+	"context"
 	"io"
 	"io/fs"
 	"time"
@@ -54,9 +55,9 @@ const (
 	XattrReplace                  // fail with ErrNoXattr if it does not exist
 )
 
-// Host is the backend of a Context: the filesystem as one invocation sees it. Scripts do not use it
-// directly. The node implements it on a transaction, a worker process forwards its calls to the
-// node, and package waketest implements it in memory.
+// Host is the backend of a Context: the filesystem and the node as one invocation sees them.
+// Scripts do not use it directly. The node implements it on a transaction, a worker process
+// forwards its calls to the node, and package waketest implements it in memory.
 //
 // Paths are absolute and clean. Names and symlink targets are byte strings, not necessarily UTF-8.
 // Symbolic links in the parent directories of a path are followed. A link in the last element is
@@ -98,13 +99,56 @@ type Host interface {
 	ListXattr(path string) ([]string, error)
 	// RemoveXattr removes an extended attribute, or returns ErrNoXattr if it is not set.
 	RemoveXattr(path, name string) error
+
+	// ReadWhole returns the contents of a file of at most 1 MiB, in one request. For a larger file
+	// it returns nil, false.
+	ReadWhole(path string) (data []byte, whole bool, err error)
+	// WriteWhole replaces the contents of a file with at most 1 MiB of data, in one request.
+	WriteWhole(path string, data []byte, perm fs.FileMode) error
+	// Share makes the first size bytes of dst those of src without copying them, and returns how
+	// many src had. Both are files of this Host. It returns ErrNotSupported if dst is not on the
+	// disks, such as a file in the work folder.
+	Share(dst, src HostFile, size int64) (int64, error)
+	// MakeDir creates one directory as mkdir(1) does with a umask of 022. forResult applies the
+	// rule of [Context.WriteFileFrom] instead.
+	MakeDir(path string, forResult bool) error
+
+	// CreateResult opens path for writing, as an empty file with the owner and permissions that
+	// [Context.WriteFileFrom] describes. It creates the missing parent directories. It returns
+	// fs.ErrInvalid if no source exists.
+	CreateResult(path string, from []string) (HostFile, error)
+	// RestrictResult is CreateResult for an existing file or directory, whose content stays.
+	RestrictResult(path string, from []string) error
+	// MoveGuarded is Rename, but creates the missing parents, and keeps out the users whom the
+	// directories above oldPath have kept out. If the function cannot, it returns fs.ErrPermission.
+	MoveGuarded(oldPath, newPath string) error
+	// Made reports whether the call has written a name in dir that matches a pattern of path.Match.
+	Made(dir, pattern string) (bool, error)
+	// Unit returns the paths that go with this file alone, and sources that restrict a result as
+	// all files of its unit would. The folders in skip are no part of a folder above them.
+	Unit(file string, skip []string) (own, sources []string, err error)
+	// Failure serves [Context.Failure].
+	Failure() string
+
+	// StreamHTTP is like HTTP, but returns the response body as a stream, which the caller must
+	// close. If file is not nil, it is a file of this Host, and the request body is its size bytes
+	// from r.BodyOffset on. It may be read until the stream is closed.
+	StreamHTTP(ctx context.Context, r Request, file io.ReaderAt, size int64) (Response, io.ReadCloser, error)
+
+	// Stored scripts may name these parts of a Host.
+	Commands
+	Dialer
+	Metered
+	Monitor
+	Outbound
+	Postponer
+	ProblemSetter
+	Rejecter
+	Stepper
 }
 
 // HostFile is an open file of a Host. ReadAt and WriteAt do not retain the buffer. Close is called
 // exactly once, at the latest when the invocation ends.
-//
-// A HostFile may also have the method Share(src HostFile, size int64) (int64, error), which makes
-// its first size bytes those of src without copying them, and returns how many src had.
 type HostFile interface {
 	// ReadAt follows io.ReaderAt: a short read returns an error, which is io.EOF at the end of the
 	// file.

@@ -1,7 +1,6 @@
 package wake
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -44,21 +43,13 @@ type Response struct {
 // Request.BodyFile or Request.ResponseFile.
 const MaxBody = 16 << 20
 
-// Outbound is an optional Host interface that provides HTTP requests and secrets. Its error
+// Outbound is the part of a Host that provides HTTP requests and secrets. Its error
 // messages are meant for users. An error matches fs.ErrPermission if the script's directives or the
 // node do not allow the call. An error from Secret matches fs.ErrNotExist if the secret is not set.
 type Outbound interface {
 	// HTTP sends a request and reads the response. It returns early if ctx is canceled.
 	HTTP(ctx context.Context, r Request) (Response, error)
 	Secret(name string) (string, error)
-}
-
-// streamer is an optional Host interface for bodies that need not fit in memory.
-type streamer interface {
-	// StreamHTTP is like Outbound.HTTP, but returns the response body as a stream, which the caller
-	// must close. If file is not nil, it is a file of this Host, and the request body is its size
-	// bytes from r.BodyOffset on. It may be read until the stream is closed.
-	StreamHTTP(ctx context.Context, r Request, file io.ReaderAt, size int64) (Response, io.ReadCloser, error)
 }
 
 // HTTP sends a request from the node and returns the response. It follows redirects. An HTTP error
@@ -92,24 +83,20 @@ func (c *Context) HTTP(r Request) (Response, error) {
 	if err := c.beginOutbound(len(r.Body)); err != nil {
 		return Response{}, fmt.Errorf("http: %w", err)
 	}
-	out, ok := c.host.(Outbound)
-	if !ok {
-		return Response{}, fmt.Errorf("http: %w", ErrNotSupported)
-	}
 	if r.BodyFile == "" && (r.BodyOffset != 0 || r.BodyLength != 0) {
 		return Response{}, fmt.Errorf("http: BodyOffset and BodyLength need a BodyFile: %w", fs.ErrInvalid)
 	}
 	c.written.Add(int64(len(r.Body)))
 	if r.BodyFile != "" || r.ResponseFile != "" {
-		return c.transfer(out, r)
+		return c.transfer(r)
 	}
-	res, err := out.HTTP(context.Background(), r)
+	res, err := c.host.HTTP(context.Background(), r)
 	c.read.Add(int64(len(res.Body)))
 	return res, err
 }
 
 // transfer sends a request that has a file as its body, or as the destination of the response.
-func (c *Context) transfer(out Outbound, r Request) (Response, error) {
+func (c *Context) transfer(r Request) (Response, error) {
 	if r.BodyFile != "" && len(r.Body) > 0 {
 		return Response{}, fmt.Errorf("http: the request has both Body and BodyFile: %w", fs.ErrInvalid)
 	}
@@ -136,11 +123,7 @@ func (c *Context) transfer(out Outbound, r Request) (Response, error) {
 		c.read.Add(size)
 		c.written.Add(size)
 	}
-	s, ok := out.(streamer)
-	if !ok {
-		s = buffered{out}
-	}
-	res, body, err := s.StreamHTTP(context.Background(), r, file, size)
+	res, body, err := c.host.StreamHTTP(context.Background(), r, file, size)
 	if err != nil {
 		return Response{}, err
 	}
@@ -200,32 +183,13 @@ func (c *Context) save(r *Request, body io.Reader) (err error) {
 	return err
 }
 
-// buffered implements streamer in memory, for a Host that cannot stream.
-type buffered struct{ Outbound }
-
-func (b buffered) StreamHTTP(ctx context.Context, r Request, file io.ReaderAt, size int64) (Response, io.ReadCloser, error) {
-	if file != nil {
-		r.Body = make([]byte, size)
-		if _, err := io.ReadFull(io.NewSectionReader(file, r.BodyOffset, size), r.Body); err != nil {
-			return Response{}, nil, pathErr("read", r.BodyFile, err)
-		}
-	}
-	res, err := b.HTTP(ctx, r)
-	body := io.NopCloser(bytes.NewReader(res.Body))
-	res.Body = nil
-	return res, body, err
-}
-
 // Secret returns the value of a secret. The script must declare it in a //wake:secret directive,
 // and it must have been set with `wakefs secret set`.
 func (c *Context) Secret(name string) (string, error) {
 	if err := c.beginOutbound(0); err != nil {
 		return "", fmt.Errorf("secret %s: %w", name, err)
 	}
-	if out, ok := c.host.(Outbound); ok {
-		return out.Secret(name)
-	}
-	return "", fmt.Errorf("secret %s: %w", name, fs.ErrNotExist)
+	return c.host.Secret(name)
 }
 
 // Key returns an idempotency key of 32 hexadecimal digits. It is the same for every attempt to

@@ -9,9 +9,6 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// noEOF is a Host that does not implement Outbound.
-type noEOF struct{ wake.Host }
-
 func TestOutbound(t *testing.T) {
 	w := waketest.New(t, nil)
 	if _, err := w.HTTP(wake.Request{URL: "https://a.example.com/"}); !errors.Is(err, fs.ErrPermission) {
@@ -37,11 +34,8 @@ func TestOutbound(t *testing.T) {
 		t.Errorf("after the end: %v, %v", err, err2)
 	}
 
-	c := wake.NewContext(noEOF{w.Host}, wake.Invocation{Key: "key"})
-	_, err = c.HTTP(wake.Request{})
-	_, err2 = c.Secret("a")
-	if !errors.Is(err, wake.ErrNotSupported) || !errors.Is(err2, fs.ErrNotExist) || c.Key() != "key" {
-		t.Errorf("without Outbound: %v, %v", err, err2)
+	if c := wake.NewContext(w.Host, wake.Invocation{Key: "key"}); c.Key() != "key" {
+		t.Errorf("the key is %q", c.Key())
 	}
 }
 

@@ -46,8 +46,8 @@ func (c *Context) WriteFileFrom(name string, data []byte, from ...string) error 
 // [Context.WriteFileFrom] for the owner and permissions that the result gets.
 func (c *Context) CreateFrom(name string, from ...string) (*Writer, error) {
 	var f HostFile
-	err := c.derive("create", name, from, func(h deriver, p string, sources []string) (err error) {
-		f, err = h.CreateResult(p, sources)
+	err := c.derive("create", name, from, func(p string, sources []string) (err error) {
+		f, err = c.host.CreateResult(p, sources)
 		return err
 	})
 	if err != nil {
@@ -78,7 +78,7 @@ func (c *Context) createBeside(dst, src string) (*Writer, error) {
 // directory can also be entered by those who may read it. Inherit returns fs.ErrPermission instead
 // of changing the owner of a file that has other hard links.
 func (c *Context) Inherit(name string, from ...string) error {
-	err := c.derive("inherit", name, from, deriver.RestrictResult)
+	err := c.derive("inherit", name, from, c.host.RestrictResult)
 	failed, ok := errors.AsType[*fs.PathError](err)
 	if !ok || failed.Path != name || !errors.Is(err, fs.ErrPermission) {
 		return err
@@ -98,18 +98,8 @@ var (
 	}
 )
 
-// deriver is an optional Host interface that applies the rules of WriteFileFrom. Its methods return
-// fs.ErrInvalid if no source exists, and may return ErrNotSupported before they do anything.
-type deriver interface {
-	// CreateResult opens path for writing, as an empty file with the owner and permissions of a
-	// result. It creates the missing parent directories.
-	CreateResult(path string, from []string) (HostFile, error)
-	// RestrictResult gives an existing file or directory the owner and permissions of a result.
-	RestrictResult(path string, from []string) error
-}
-
-// derive calls a method of the host's deriver.
-func (c *Context) derive(op, name string, from []string, method func(deriver, string, []string) error) error {
+// derive calls CreateResult or RestrictResult of the host.
+func (c *Context) derive(op, name string, from []string, method func(string, []string) error) error {
 	p, err := c.begin(op, name)
 	if err != nil {
 		return err
@@ -120,20 +110,13 @@ func (c *Context) derive(op, name string, from []string, method func(deriver, st
 			return err
 		}
 	}
-	err = ErrNotSupported
-	if h, ok := c.host.(deriver); ok {
-		err = method(h, p, sources)
-	}
-	if errors.Is(err, ErrNotSupported) {
-		err = method(byMode{c}, p, sources)
-	}
-	if err != nil {
+	if err := method(p, sources); err != nil {
 		return c.blame(op, name, from, err)
 	}
 	return nil
 }
 
-// blame returns a deriver's error with the path that has caused it.
+// blame returns the error of such a call with the path that has caused it.
 func (c *Context) blame(op, name string, from []string, err error) error {
 	hasOtherSource := false
 	for _, source := range from {

@@ -1,20 +1,12 @@
 package wake
 
 import (
-	"errors"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 )
 
 // This file checks Job.Expect.
-
-// madeHost is an optional Host interface that knows what the call has written.
-type madeHost interface {
-	// Made reports whether that includes a name in dir that matches a pattern of path.Match.
-	Made(dir, pattern string) (bool, error)
-}
 
 // An expectation is a file that the program must make.
 type expectation struct {
@@ -70,16 +62,5 @@ func (x *expectation) isMet(c *Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if h, ok := c.host.(madeHost); ok {
-		if made, err := h.Made(dir, x.pattern); !errors.Is(err, ErrNotSupported) {
-			return made, err
-		}
-	}
-
-	// A test's Host cannot tell who has made a file.
-	entries, err := c.ReadDir(dir)
-	return slices.ContainsFunc(entries, func(entry FileInfo) bool {
-		matches, _ := path.Match(x.pattern, entry.Name()) // the pattern is valid
-		return matches
-	}), err
+	return c.host.Made(dir, x.pattern)
 }

@@ -124,13 +124,6 @@ func (r *jobRun) mirrorFolders(dir, folder string) error {
 	return r.c.Inherit(target, dir)
 }
 
-// guardedMover is an optional Host interface.
-type guardedMover interface {
-	// MoveGuarded is Rename, but creates the missing parents, and keeps out the users whom the
-	// directories above oldPath have kept out. If the function cannot, it returns fs.ErrPermission.
-	MoveGuarded(oldPath, newPath string) error
-}
-
 // moveGuarded moves a file or folder to a free name, where it has no more readers than before.
 func (c *Context) moveGuarded(from, to string) error {
 	info, err := c.Lstat(from)
@@ -141,11 +134,8 @@ func (c *Context) moveGuarded(from, to string) error {
 		return pathErr("rename", to, fs.ErrExist)
 	}
 
-	err = ErrNotSupported
-	if h, ok := c.host.(guardedMover); ok {
-		err = c.onPaths("rename", from, to, h.MoveGuarded)
-	}
-	if !errors.Is(err, fs.ErrPermission) && !errors.Is(err, ErrNotSupported) {
+	err = c.onPaths("rename", from, to, c.host.MoveGuarded)
+	if !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
 

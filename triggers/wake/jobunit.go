@@ -9,25 +9,13 @@ import (
 
 // A unit is what one call handles: a file with what //wake:needs names, or a folder.
 
-// unitHost is an optional Host interface that knows the function's directives.
-type unitHost interface {
-	// Unit returns the paths that go with this file alone, and sources that restrict a result as
-	// all files of its unit would. The folders in skip are no part of a folder above them.
-	Unit(file string, skip []string) (own, sources []string, err error)
-}
-
 // askUnit sets r.mates and r.sources.
 func (r *jobRun) askUnit() (err error) {
-	h, ok := r.c.host.(unitHost)
-	if !ok {
-		return nil
-	}
-
 	file, err := r.c.begin("stat", r.file)
 	if err != nil {
 		return err
 	}
-	r.mates, r.sources, err = h.Unit(file, r.ownFolders())
+	r.mates, r.sources, err = r.c.host.Unit(file, r.ownFolders())
 	if err != nil {
 		return fmt.Errorf("cannot look at the files that go with %q: %w", r.file, err)
 	}

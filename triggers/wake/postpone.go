@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Postponer is an optional Host interface for batches that leave some events waiting. Its error
+// Postponer is the part of a Host for batches that leave some events waiting. Its error
 // messages are meant for users. An error matches fs.ErrInvalid if the event is not one of the
 // call's.
 type Postponer interface {
@@ -40,16 +40,11 @@ func (c *Context) Postpone(e Event, delay time.Duration, reason string) error {
 		return fmt.Errorf("postpone: %w", err)
 	}
 
-	postponer, ok := c.host.(Postponer)
-	if !ok {
-		return fmt.Errorf("postpone: %w", ErrNotSupported)
-	}
-	return postponer.Postpone(e, delay, reason)
+	return c.host.Postpone(e, delay, reason)
 }
 
 // Resumed reports whether an earlier call has committed for the events of this call, with
 // [Context.Postpone] or [Context.Again].
 func (c *Context) Resumed() bool {
-	postponer, ok := c.host.(Postponer)
-	return ok && c.beginOutbound(0) == nil && postponer.Resumed()
+	return c.beginOutbound(0) == nil && c.host.Resumed()
 }

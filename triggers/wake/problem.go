@@ -9,7 +9,7 @@ const (
 	MaxProblemText = 4 << 10 // bytes; a longer text is cut
 )
 
-// ProblemSetter is an optional Host interface for functions that need a person. Its error messages
+// ProblemSetter is the part of a Host for functions that need a person. Its error messages
 // are meant for users. An error matches fs.ErrInvalid for a bad name, and for one problem too many.
 type ProblemSetter interface {
 	SetProblem(name, text string) error
@@ -36,9 +36,5 @@ func (c *Context) SetProblem(name, text string) error {
 		return fmt.Errorf("set problem: %w", err)
 	}
 
-	setter, ok := c.host.(ProblemSetter)
-	if !ok {
-		return fmt.Errorf("set problem: %w", ErrNotSupported)
-	}
-	return setter.SetProblem(name, text)
+	return c.host.SetProblem(name, text)
 }

@@ -13,7 +13,7 @@ import (
 // MaxReason is how many bytes of a reason [Context.Reject] keeps.
 const MaxReason = 200
 
-// Rejecter is an optional Host interface for calls that give up on a file. Its error messages are
+// Rejecter is the part of a Host for calls that give up on a file. Its error messages are
 // meant for users. An error matches fs.ErrInvalid if the reason is blank, or if the event has no
 // file or is not one of the call's.
 type Rejecter interface {
@@ -39,11 +39,7 @@ func (c *Context) Reject(e Event, reason string) error {
 		return fmt.Errorf("reject: %w", err)
 	}
 
-	rejecter, ok := c.host.(Rejecter)
-	if !ok {
-		return fmt.Errorf("reject: %w", ErrNotSupported)
-	}
-	return rejecter.Reject(e, reason)
+	return c.host.Reject(e, reason)
 }
 
 // plainCSVErrors rewords the errors of package csv for a sender who knows spreadsheets.

@@ -66,13 +66,10 @@ func TestCSVDialects(t *testing.T) {
 	}
 }
 
-// wholeHost reads a file in one request, as a node does for small files.
-type wholeHost struct {
-	*waketest.Host
-	content string
-}
+// streamingHost makes a Context read a small file in pieces, as it does a large one.
+type streamingHost struct{ *waketest.Host }
 
-func (h wholeHost) ReadWhole(string) ([]byte, bool, error) { return []byte(h.content), true, nil }
+func (streamingHost) ReadWhole(string) ([]byte, bool, error) { return nil, false, nil }
 
 // rows reads a table both streaming and in one request, and checks that the results agree.
 func rows(t *testing.T, content string) (string, error) {
@@ -86,8 +83,8 @@ func rows(t *testing.T, content string) (string, error) {
 		})
 		return fmt.Sprint(got), err
 	}
-	got, err := read(w.Context)
-	whole, werr := read(wake.NewContext(wholeHost{w.Host, content}, wake.Invocation{}))
+	got, err := read(wake.NewContext(streamingHost{w.Host}, wake.Invocation{}))
+	whole, werr := read(w.Context)
 	if whole != got || fmt.Sprint(werr) != fmt.Sprint(err) {
 		t.Errorf("%q: %s, %v in one request, but %s, %v when streamed", content, whole, werr, got, err)
 	}

@@ -29,20 +29,6 @@ func (c *Context) withParents(p string, do func() error) error {
 	return do()
 }
 
-// dirMaker is an optional Host interface that knows default ACLs.
-type dirMaker interface {
-	// MakeDir creates one directory as mkdir(1) does with a umask of 022. forResult applies the
-	// rule of WriteFileFrom instead.
-	MakeDir(path string, forResult bool) error
-}
-
-func (c *Context) makeDir(p string) error {
-	if h, ok := c.host.(dirMaker); ok {
-		return h.MakeDir(p, false)
-	}
-	return c.host.Mkdir(p, 0o755)
-}
-
 // MkdirAll creates a directory and its missing parents, as Mkdir does. It returns nil if the
 // directory already exists.
 func (c *Context) MkdirAll(name string) error {
@@ -60,14 +46,14 @@ func (c *Context) mkdirAll(p string) error {
 	if p == "/" {
 		return nil
 	}
-	err := c.makeDir(p)
+	err := c.host.MakeDir(p, false)
 	if isNotExist(err) {
 		c.ops.Add(1)
 		if err := c.mkdirAll(path.Dir(p)); err != nil {
 			return err
 		}
 		c.ops.Add(1)
-		err = c.makeDir(p)
+		err = c.host.MakeDir(p, false)
 	}
 	if errors.Is(err, fs.ErrExist) {
 		c.ops.Add(1)

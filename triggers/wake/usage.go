@@ -32,7 +32,7 @@ const (
 	ServiceFunctions = "functions"
 )
 
-// Metered is an optional Host interface that provides the usage of the cluster. Its error messages
+// Metered is the part of a Host that provides the usage of the cluster. Its error messages
 // are meant for users. An error matches fs.ErrPermission if the function may not ask.
 type Metered interface {
 	Usage(hour time.Time) ([]Usage, error)
@@ -65,9 +65,5 @@ func (c *Context) metered(ask func(Metered) ([]Usage, error)) ([]Usage, error) {
 		return nil, fmt.Errorf("usage: %w", err)
 	}
 
-	m, ok := c.host.(Metered)
-	if !ok {
-		return nil, fmt.Errorf("usage: %w", ErrNotSupported)
-	}
-	return ask(m)
+	return ask(c.host)
 }

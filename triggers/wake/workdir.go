@@ -86,13 +86,8 @@ func (c *Context) copyEntry(from, to string, info FileInfo) error {
 
 // makeResultDirs creates a directory and its missing parents as WriteFileFrom does.
 func (c *Context) makeResultDirs(p string) error {
-	h, ok := c.host.(dirMaker)
-	if !ok {
-		return c.MkdirAll(p)
-	}
-
 	c.ops.Add(1)
-	err := h.MakeDir(p, true)
+	err := c.host.MakeDir(p, true)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -100,5 +95,5 @@ func (c *Context) makeResultDirs(p string) error {
 		return err
 	}
 	c.ops.Add(1)
-	return h.MakeDir(p, true)
+	return c.host.MakeDir(p, true)
 }

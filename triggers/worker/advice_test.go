@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
-	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
 // listeningHost receives the output while the script runs.
 type listeningHost struct {
-	*waketest.Host
+	*testhost.Host
 	heard []byte
 }
 
@@ -64,7 +64,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return wake.Permanent(nil)
 }
 `)
-	host := &listeningHost{Host: waketest.NewHost(nil, nil)}
+	host := &listeningHost{Host: testhost.New(nil)}
 	for _, tt := range []struct {
 		name  string
 		delay time.Duration

@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
@@ -10,8 +9,5 @@ func (s *server) onAgain(d *protocol.Decoder) error {
 	if err := d.End(); err != nil {
 		return err
 	}
-	if stepper, ok := s.host.(wake.Stepper); ok {
-		return stepper.Again()
-	}
-	return wake.ErrNotSupported
+	return s.host.Again()
 }

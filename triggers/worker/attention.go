@@ -1,9 +1,6 @@
 package worker
 
 import (
-	"fmt"
-
-	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
@@ -12,13 +9,8 @@ func (s *server) onAttention(d *protocol.Decoder) error {
 	if err := d.End(); err != nil {
 		return err
 	}
-	monitor, ok := s.host.(wake.Monitor)
-	if !ok {
-		s.c.PutError(fmt.Errorf("status: %w", wake.ErrNotSupported))
-		return nil
-	}
 
-	list, err := monitor.Attention()
+	list, err := s.host.Attention()
 	if over := s.checkWall(); over != nil {
 		return over
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
@@ -48,7 +49,7 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 		if size > MaxBatch {
 			t.Fatalf("%d events take %d bytes, but the test must fit in one frame", n, size)
 		}
-		out, err := p.InvokeBatch(t.Context(), prog, events, 1, prog.Spec.Budget, host)
+		out, err := p.InvokeBatch(t.Context(), prog, events, 1, prog.Spec.Budget, testhost.Of(host))
 		if err != nil || out.Failed() {
 			t.Fatalf("%d events: %+v, %v", n, out, err)
 		}

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
-	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
 // TestBudgetForLargeAllocations checks that a function that needs most of its memory budget, as for
@@ -35,7 +35,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 `)
 	for _, rows := range []int64{16, 20, 24, 21, 25, 22, 26, 23, 27, 16, 27} {
 		rows <<= 10
-		out, err := p.Invoke(t.Context(), prog, wake.Event{Size: rows}, 1, prog.Spec.Budget, waketest.NewHost(nil, nil))
+		out, err := p.Invoke(t.Context(), prog, wake.Event{Size: rows}, 1, prog.Spec.Budget, testhost.New(nil))
 		if size := rows * 4 << 10; err != nil || out.Result != Succeeded || out.Memory > size+8<<20 {
 			t.Errorf("an image of %d MiB: %v %s, with %d MiB, %v", size>>20, out.Result, out.Reason, out.Memory>>20, err)
 		}
@@ -71,7 +71,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 `)
 	for range 3 {
-		out, err := p.Invoke(t.Context(), prog, wake.Event{}, 1, prog.Spec.Budget, waketest.NewHost(nil, nil))
+		out, err := p.Invoke(t.Context(), prog, wake.Event{}, 1, prog.Spec.Budget, testhost.New(nil))
 		if err != nil || out.Result != Succeeded {
 			t.Errorf("75 of 128 MiB are kept: %v %s, with %d MiB, %v", out.Result, out.Reason, out.Memory>>20, err)
 		}
@@ -118,7 +118,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return nil
 }
 `)
-	out, err := p.Invoke(t.Context(), prog, fileEvent, 1, prog.Spec.Budget, waketest.NewHost(nil, nil))
+	out, err := p.Invoke(t.Context(), prog, fileEvent, 1, prog.Spec.Budget, testhost.New(nil))
 	if want := "1970-01-01 00:00:01 +0000 UTC true false true\n60000\n"; err != nil || out.Output != want {
 		t.Errorf("%v, %v %s, %q, want %q", err, out.Result, out.Reason, out.Output, want)
 	}

@@ -100,13 +100,12 @@ func (s *server) onTerminal(o protocol.Op, d *protocol.Decoder) error {
 // warnOfDiscard gives the function a problem if a call that succeeds has discarded its input. That
 // is the very job of a clean-up on a schedule, and a function with a server has probably sent it.
 func (s *server) warnOfDiscard() error {
-	setter, ok := s.host.(wake.ProblemSetter)
 	isMeant := len(s.spec.TCP) > 0 || slices.ContainsFunc(s.spec.Rules, func(r script.Rule) bool { return r.IsPass() })
-	if !ok || isMeant || s.notes.discardedInput == "" {
+	if isMeant || s.notes.discardedInput == "" {
 		return nil
 	}
 
-	return setter.SetProblem(DiscardProblem, fmt.Sprintf("its command has removed %q, and left nothing of it in wakefs, "+
+	return s.host.SetProblem(DiscardProblem, fmt.Sprintf("its command has removed %q, and left nothing of it in wakefs, "+
 		"or could not save it elsewhere. The trash has it as %q, and the log names any further ones. "+
 		"If that is meant, run `wakefs function dismiss %s`",
 		s.notes.discardedInput, "/.past/deleted"+s.notes.discardedInput, s.spec.Name))
@@ -136,7 +135,10 @@ func (s *server) startCommand(d *protocol.Decoder) error {
 	spec.File = s.spec.RunFiles[spec.Args[0]]
 	spec.NodePaths = s.spec.NodePaths
 	s.command, s.beforeCommand = spec, s.used()
-	call := command.Call{Host: s.host, Meter: meter{s}, Lock: &s.hostMu, Dial: s.dial, Version: s.spec.Name + "@" + s.spec.Version}
+	call := command.Call{
+		Host: s.host, Owner: s.host.Owner(), Meter: meter{s}, Lock: &s.hostMu, Dial: s.host.Dial,
+		Version: s.spec.Name + "@" + s.spec.Version,
+	}
 	return s.putCommandError(s.programs.start(spec, call))
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
@@ -99,7 +100,7 @@ func TestProgramStreams(t *testing.T) {
 	data := strings.Repeat("0123456789abcdef", 200_000)
 	w := waketest.New(t, map[string]string{"/in": data})
 	prog := compile(t, streamsScript)
-	out, err := p.Invoke(t.Context(), prog, w.Arrive("/in"), 1, prog.Spec.Budget, w.Host)
+	out, err := p.Invoke(t.Context(), prog, w.Arrive("/in"), 1, prog.Spec.Budget, testhost.Of(w.Host))
 	want := `out
 a
 b
@@ -160,7 +161,7 @@ func TestProgramsShareTheBudget(t *testing.T) {
 		budget := prog.Spec.Budget
 		tt.lower(&budget)
 		host := waketest.NewHost(map[string]string{"/dir/large": strings.Repeat("x", 2<<20)}, nil)
-		out, err := p.Invoke(t.Context(), prog, wake.Event{Name: tt.script}, 1, budget, host)
+		out, err := p.Invoke(t.Context(), prog, wake.Event{Name: tt.script}, 1, budget, testhost.Of(host))
 		if err != nil || out.Result != Exceeded || !strings.HasPrefix(out.Reason, tt.budget+" budget") {
 			t.Errorf("%s: %v, %s: %s\n%.500s", tt.script, err, out.Result, out.Reason, out.Output)
 		}
@@ -172,7 +173,7 @@ func TestProgramsShareTheBudget(t *testing.T) {
 
 // reportingHost calls a function for the script's output.
 type reportingHost struct {
-	wake.Host
+	*testhost.Host
 	output func()
 }
 
@@ -182,7 +183,7 @@ func TestProgramIsCanceled(t *testing.T) {
 	p := newProgramPool(t)
 	prog := compile(t, shellScript)
 	ctx, cancel := context.WithCancel(t.Context())
-	host := reportingHost{waketest.NewHost(nil, nil), cancel}
+	host := reportingHost{testhost.New(nil), cancel}
 	_, err := p.Invoke(ctx, prog, wake.Event{Name: "echo started; sleep 1000"}, 1, prog.Spec.Budget, host)
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
@@ -55,7 +56,7 @@ func TestCompiled(t *testing.T) {
 		budget := tight
 		budget.Memory = 8 << 20 // less than the worker has before it becomes the function
 		for range workerStarts {
-			if out, err := p.Invoke(t.Context(), prog, fileEvent, 1, budget, waketest.NewHost(nil, nil)); err != nil || out.Failed() {
+			if out, err := p.Invoke(t.Context(), prog, fileEvent, 1, budget, testhost.New(nil)); err != nil || out.Failed() {
 				t.Fatalf("%+v, %v", out, err)
 			}
 		}
@@ -63,7 +64,7 @@ func TestCompiled(t *testing.T) {
 	t.Run("not allowed", func(t *testing.T) {
 		p := NewPool(Options{})
 		defer p.Close()
-		_, err := p.Invoke(t.Context(), prog, fileEvent, 1, tight, waketest.NewHost(nil, nil))
+		_, err := p.Invoke(t.Context(), prog, fileEvent, 1, tight, testhost.New(nil))
 		if err == nil || !strings.Contains(err.Error(), "wakefs function allow probe") {
 			t.Error(err)
 		}
@@ -98,7 +99,7 @@ func checkCompiledEndings(t *testing.T, prog *script.Program) {
 			budget.CPU = 200 * time.Millisecond
 		}
 		w := waketest.New(t, nil)
-		out, err := p.Invoke(t.Context(), prog, wake.Event{Name: tt.name}, 1, budget, w.Host)
+		out, err := p.Invoke(t.Context(), prog, wake.Event{Name: tt.name}, 1, budget, testhost.Of(w.Host))
 		if err != nil || out.Result != tt.result || !strings.Contains(out.Reason+out.Output, tt.want) ||
 			strings.Contains(out.Output, "start.go") {
 			t.Errorf("%s: %+v, %v; want %q", tt.name, out, err, tt.want)
@@ -113,7 +114,7 @@ func checkCompiledEndings(t *testing.T, prog *script.Program) {
 func checkStopped(t *testing.T, prog *script.Program) {
 	p := newCompiledPool(t, Options{})
 	for range 2 {
-		out, err := p.Invoke(t.Context(), prog, wake.Event{Name: "timer"}, 1, tight, waketest.NewHost(nil, nil))
+		out, err := p.Invoke(t.Context(), prog, wake.Event{Name: "timer"}, 1, tight, testhost.New(nil))
 		if err != nil || out.Failed() {
 			t.Fatalf("%+v, %v", out, err)
 		}

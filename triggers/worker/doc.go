@@ -6,7 +6,7 @@
 // its node over a single socket. The node treats every frame from a worker as untrusted and does
 // its own accounting. It kills a worker that exceeds a budget, violates the protocol, panics or
 // leaks a goroutine. Scripts arrive compiled, as a [script.Program], and see the file system
-// through the [wake.Host] passed to [Pool.Invoke].
+// through the [Host] passed to [Pool.Invoke].
 //
 // A compiled function takes the place of the interpreter, once the worker is in its sandbox
 // (compiled.go, exec.go). Package protocol has the frames, and package guest the worker's half.

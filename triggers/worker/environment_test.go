@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
@@ -48,7 +49,7 @@ func TestEachFunctionHasItsOwnEnvironment(t *testing.T) {
 		}
 
 		w := waketest.New(t, map[string]string{"/in": "x"})
-		out, err := p.Invoke(t.Context(), prog, w.Arrive("/in"), 1, prog.Spec.Budget, w.Host)
+		out, err := p.Invoke(t.Context(), prog, w.Arrive("/in"), 1, prog.Spec.Budget, testhost.Of(w.Host))
 		if err != nil || out.Failed() == runnable || !strings.Contains(out.Output+out.Reason, want) {
 			t.Errorf("%v: %s%s; want %q", err, out.Output, out.Reason, want)
 		}

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/script"
-	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
 // TestSeveralFiles checks that a function's files are initialized in name order, each with its own
@@ -39,7 +39,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 	pool := NewPool(Options{})
 	defer pool.Close()
-	out, err := pool.Invoke(t.Context(), prog, fileEvent, 1, prog.Spec.Budget, waketest.NewHost(nil, nil))
+	out, err := pool.Invoke(t.Context(), prog, fileEvent, 1, prog.Spec.Budget, testhost.New(nil))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/triggers/hosttest"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 	"github.com/wakefs/wakefs/triggers/worker/internal/guest"
@@ -16,18 +17,18 @@ import (
 
 // TestHost checks that a function sees the node's Host unchanged through the socket.
 func TestHost(t *testing.T) {
-	hosttest.Run(t, "../hosttest/testdata", func(t *testing.T) wake.Host { return throughSocket(t) })
+	hosttest.Run(t, "../hosttest/testdata", func(t *testing.T) hosttest.Files { return throughSocket(t) })
 }
 
 func TestRejectThroughSocket(t *testing.T) {
 	host := waketest.NewHost(nil, nil)
 	e := wake.Event{Type: wake.Arrive, Path: "/in/a\xff"}
-	hosttest.Reject(t, proxyOf(t, host).(wake.Rejecter), e, func() string { return host.Rejected[e.Path] })
+	hosttest.Reject(t, proxyOf(t, host), e, func() string { return host.Rejected[e.Path] })
 }
 
 func TestSetProblemThroughSocket(t *testing.T) {
 	host := waketest.NewHost(nil, nil)
-	hosttest.SetProblem(t, proxyOf(t, host).(wake.ProblemSetter))
+	hosttest.SetProblem(t, proxyOf(t, host))
 	if len(host.OwnProblems) != 1 || host.OwnProblems["login"] != "the key is wrong" {
 		t.Errorf("the problems are %q", host.OwnProblems)
 	}
@@ -54,10 +55,10 @@ func TestResultOfManySources(t *testing.T) {
 func throughSocket(t *testing.T) wake.Host { return proxyOf(t, waketest.NewHost(nil, nil)) }
 
 // proxyOf returns a worker's Host, whose calls a server passes to host.
-func proxyOf(t *testing.T, host wake.Host) wake.Host {
+func proxyOf(t *testing.T, host *waketest.Host) wake.Host {
 	node, worker := socketPair(t)
 	s := &server{
-		host:   host,
+		host:   testhost.Of(host),
 		budget: wake.Budget{Read: math.MaxInt64, Write: math.MaxInt64, Ops: math.MaxInt64}, c: node,
 	}
 	ended := make(chan error, 1)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
@@ -202,7 +203,7 @@ import "github.com/wakefs/wakefs/triggers/wake"
 				tt.change(&budget)
 			}
 			host := waketest.NewHost(map[string]string{"/big": strings.Repeat("0123456789", 30_000)}, nil)
-			out, err := pool.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/big"}, 1, budget, host)
+			out, err := pool.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/big"}, 1, budget, testhost.Of(host))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -257,7 +258,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 `)
 	host := waketest.NewHost(nil, nil)
 	call := func(path string) string {
-		out, err := pool.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: path}, 1, tight, host)
+		out, err := pool.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: path}, 1, tight, testhost.Of(host))
 		if err != nil || out.Failed() && path != "/leave" {
 			t.Fatalf("%+v, %v", out, err)
 		}
@@ -301,7 +302,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	for range 2 {
 		var err error
 		if out, err = pool.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/a"}, 1, tight,
-			host); err != nil || out.Failed() {
+			testhost.Of(host)); err != nil || out.Failed() {
 			t.Fatalf("%+v, %v", out, err)
 		}
 	}

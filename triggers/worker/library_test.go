@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/triggers/wake/waketest"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 )
 
 // TestLibraryInSandbox runs what would reach for files, the process or much memory.
@@ -78,7 +78,7 @@ func TestLibraryInSandbox(t *testing.T) {
 		prog := compile(t, "//wake:on arrive /**\npackage main\nimport ( \"github.com/wakefs/wakefs/triggers/wake\"; "+
 			tt.imports+" )\n"+tt.declarations+"\nfunc Handle(c *wake.Context, e wake.Event) error {\n"+tt.body+"\nreturn nil\n}\n")
 		for range 2 { // the first call leaves nothing behind for the second
-			out, err := pool.Invoke(t.Context(), prog, fileEvent, 1, prog.Spec.Budget, waketest.NewHost(nil, nil))
+			out, err := pool.Invoke(t.Context(), prog, fileEvent, 1, prog.Spec.Budget, testhost.New(nil))
 			if err != nil || out.Result != want || out.Reason != tt.reason || out.Output != tt.output {
 				t.Errorf("%s: %v, %+v", tt.name, err, out)
 			}

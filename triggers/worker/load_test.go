@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/wakefs/wakefs/triggers/wake/waketest"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 )
 
 // TestLoad checks that a script that fails to load reports why, with the line, and that one that
@@ -31,7 +31,7 @@ func TestLoad(t *testing.T) {
 		}
 	}
 	prog := compile(t, head+"var n = 1\n"+handle)
-	if out, err := pool.Invoke(t.Context(), prog, fileEvent, 1, prog.Spec.Budget, waketest.NewHost(nil, nil)); err != nil ||
+	if out, err := pool.Invoke(t.Context(), prog, fileEvent, 1, prog.Spec.Budget, testhost.New(nil)); err != nil ||
 		out.Output != "1\n" {
 		t.Errorf("%v, %+v", err, out)
 	}

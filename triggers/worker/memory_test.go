@@ -8,8 +8,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs/sysmem"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
-	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
 const hoardScript = `//wake:on arrive /**
@@ -50,7 +50,7 @@ func TestMemoryPressure(t *testing.T) {
 	var hosts [2]*blockingHost
 	for i := range ends {
 		ends[i] = make(chan end, 1)
-		hosts[i] = &blockingHost{waketest.NewHost(nil, nil), make(chan struct{}), make(chan struct{})}
+		hosts[i] = &blockingHost{testhost.New(nil), make(chan struct{}), make(chan struct{})}
 		go func() {
 			out, err := p.Invoke(t.Context(), prog, wake.Event{Path: "/in"}, 1, prog.Spec.Budget, hosts[i])
 			ends[i] <- end{out, err}
@@ -107,7 +107,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 `)
 	out, err := p.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/a", Name: "a"}, 1, prog.Spec.Budget,
-		waketest.NewHost(nil, nil))
+		testhost.New(nil))
 	if err != nil || out.Result != Succeeded {
 		t.Fatalf("%+v, %v", out, err)
 	}

@@ -14,10 +14,6 @@ import (
 
 // onOutbound serves the worker's HTTP requests and secret lookups.
 func (s *server) onOutbound(o protocol.Op, d *protocol.Decoder) error {
-	out, ok := s.host.(wake.Outbound)
-	if !ok {
-		out = noOutbound{}
-	}
 	switch o {
 	case protocol.OpSendBody:
 		part := d.Bytes(protocol.MaxData)
@@ -51,7 +47,7 @@ func (s *server) onOutbound(o protocol.Op, d *protocol.Decoder) error {
 		if err := d.End(); err != nil {
 			return err
 		}
-		value, err := out.Secret(name)
+		value, err := s.host.Secret(name)
 		s.c.PutError(err)
 		if err == nil {
 			s.c.PutString(value)
@@ -62,7 +58,7 @@ func (s *server) onOutbound(o protocol.Op, d *protocol.Decoder) error {
 	if err := d.End(); err != nil {
 		return err
 	}
-	res, err := out.HTTP(s.ctx, r)
+	res, err := s.host.HTTP(s.ctx, r)
 	if over := s.checkWall(); over != nil {
 		return over
 	}
@@ -107,15 +103,4 @@ func (s *server) putHead(res *wake.Response, err error) bool {
 		s.c.PutString(value)
 	}
 	return true
-}
-
-// noOutbound is used for a Host that does not implement wake.Outbound.
-type noOutbound struct{}
-
-func (noOutbound) HTTP(context.Context, wake.Request) (wake.Response, error) {
-	return wake.Response{}, fmt.Errorf("http: %w", wake.ErrNotSupported)
-}
-
-func (noOutbound) Secret(name string) (string, error) {
-	return "", fmt.Errorf("secret %s: %w", name, wake.ErrNotSupported)
 }

@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
-	"github.com/wakefs/wakefs/triggers/wake/waketest"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
-// outboundHost is a Host that implements wake.Outbound.
+// outboundHost is a Host with a key, whose server gets the context of a request.
 type outboundHost struct {
-	*waketest.Host
+	*testhost.Host
 	http func(ctx context.Context, r wake.Request) (wake.Response, error)
 }
 
@@ -70,7 +70,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return nil
 }
 `)
-	host := &outboundHost{Host: waketest.NewHost(nil, nil)}
+	host := &outboundHost{Host: testhost.New(nil)}
 	host.Secrets = map[string]string{"key": "value "}
 	budget := tight
 	budget.CPU, budget.Memory, budget.Read, budget.Write = time.Minute, 256<<20, 64<<20, 64<<20

@@ -303,17 +303,8 @@ func (p *Pool) reap() {
 //
 // The worker is killed when ctx ends or a budget is exceeded, but Invoke waits for any call of host
 // that is in progress. host should therefore end its calls at that point too.
-//
-// If host implements wake.Outbound or wake.Dialer, the script can use it. A method
-// NoteWaiting(bool) learns when the script waits for a connection. A program of the file system
-// runs only if a method CheckProgram(path string) error accepts it.
-//
-// If host has a method Key() string, Context.Key returns its result. If it has a method
-// Output([]byte), that receives the output while the script runs. If it has a method
-// SharedBy(sync.Locker), that receives the lock under which the Pool uses host, so that the caller
-// can use host too while the script runs.
 func (p *Pool) Invoke(
-	ctx context.Context, prog *script.Program, e wake.Event, attempt int, budget wake.Budget, host wake.Host,
+	ctx context.Context, prog *script.Program, e wake.Event, attempt int, budget wake.Budget, host Host,
 ) (Outcome, error) {
 	return p.InvokeBatch(ctx, prog, []wake.Event{e}, attempt, budget, host)
 }
@@ -327,7 +318,7 @@ func EventSize(e *wake.Event) int { return protocol.EventSize(e) }
 // InvokeBatch is like Invoke, but passes several events in one call. There must be at least one,
 // and exactly one if the program does not take batches.
 func (p *Pool) InvokeBatch(
-	ctx context.Context, prog *script.Program, events []wake.Event, attempt int, budget wake.Budget, host wake.Host,
+	ctx context.Context, prog *script.Program, events []wake.Event, attempt int, budget wake.Budget, host Host,
 ) (Outcome, error) {
 	if len(events) == 0 || len(events) > 1 && prog.Spec.Batch == 0 {
 		return Outcome{}, fmt.Errorf("cannot pass %d events to %s", len(events), prog.Spec.Handler())
@@ -343,7 +334,7 @@ func (p *Pool) Load(ctx context.Context, prog *script.Program) (Outcome, error) 
 
 // run implements InvokeBatch, or Load if there are no events.
 func (p *Pool) run(
-	ctx context.Context, prog *script.Program, events []wake.Event, attempt int, budget wake.Budget, host wake.Host,
+	ctx context.Context, prog *script.Program, events []wake.Event, attempt int, budget wake.Budget, host Host,
 ) (Outcome, error) {
 	select {
 	case p.slots <- struct{}{}:
@@ -351,10 +342,6 @@ func (p *Pool) run(
 		return Outcome{}, ctx.Err()
 	}
 	defer func() { <-p.slots }()
-	key := ""
-	if h, ok := host.(interface{ Key() string }); ok {
-		key = h.Key()
-	}
 	c, err := p.compiledOf(prog, &budget)
 	if err != nil {
 		return Outcome{}, err
@@ -366,14 +353,13 @@ func (p *Pool) run(
 			return Outcome{}, err
 		}
 		run := &run{
-			pool: p, p: w, prog: prog, events: events, attempt: attempt, key: key,
+			pool: p, p: w, prog: prog, events: events, attempt: attempt,
 			server: server{host: host, budget: budget, c: w.conn, spec: prog.Spec},
 		}
-		if h, ok := host.(interface{ Output([]byte) }); ok {
-			run.out.tee = h.Output
-		}
-		if h, ok := host.(interface{ SharedBy(sync.Locker) }); ok {
-			h.SharedBy(&run.server.hostMu)
+		if host != nil { // Load has none
+			run.key = host.Key()
+			run.out.tee = host.Output
+			host.SharedBy(&run.server.hostMu)
 		}
 		out, err := run.do(ctx)
 		if errors.Is(err, errStale) {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
@@ -98,7 +99,7 @@ func TestInvoke(t *testing.T) {
 	prog := compile(t, copyScript)
 	for _, name := range []string{"a", "big", "a"} {
 		e := wake.Event{Type: wake.Arrive, Path: "/in/" + name, Name: name}
-		out, err := p.Invoke(t.Context(), prog, e, 1, prog.Spec.Budget, host)
+		out, err := p.Invoke(t.Context(), prog, e, 1, prog.Spec.Budget, testhost.Of(host))
 		if err != nil || out.Result != Succeeded {
 			t.Fatalf("%+v, %v", out, err)
 		}
@@ -109,7 +110,7 @@ func TestInvoke(t *testing.T) {
 			t.Errorf("%d of %d bytes, %v; %+v", to.Size, from.Size, err, out)
 		}
 	}
-	out, err := p.Invoke(t.Context(), prog, wake.Event{Path: "/in/none"}, 1, prog.Spec.Budget, host)
+	out, err := p.Invoke(t.Context(), prog, wake.Event{Path: "/in/none"}, 1, prog.Spec.Budget, testhost.Of(host))
 	if err != nil || out.Result != Failed || out.Reason != "open /in/none: file does not exist" {
 		t.Errorf("%+v, %v", out, err)
 	}
@@ -120,8 +121,20 @@ func TestReadStops(t *testing.T) {
 	p := newPool(t)
 	host := waketest.NewHost(map[string]string{"/big": strings.Repeat("x", 10<<20)}, nil)
 	prog := compile(t, copyScript)
-	out, err := p.Invoke(t.Context(), prog, wake.Event{Path: "/big"}, 1, tight, host)
+	out, err := p.Invoke(t.Context(), prog, wake.Event{Path: "/big"}, 1, tight, testhost.Of(host))
 	if err != nil || out.Result != Exceeded || out.Read > tight.Read+1 {
+		t.Errorf("%+v, %v", out, err)
+	}
+}
+
+// A copy whose data cannot be shared, such as one in the work folder, counts once.
+func TestUnsharedCopyCountsOnce(t *testing.T) {
+	const size = 1 << 20
+	prog := compile(t, strings.Replace(copyScript, "data, err := c.ReadFile(e.Path)",
+		`var data []byte; _, err := c.Copy(e.Path, "/copy")`, 1))
+	host := testhost.New(map[string]string{"/big": strings.Repeat("x", size)})
+	out, err := newPool(t).Invoke(t.Context(), prog, wake.Event{Path: "/big", Name: "a"}, 1, prog.Spec.Budget, host)
+	if err != nil || out.Failed() || out.Read != size || out.Written != size {
 		t.Errorf("%+v, %v", out, err)
 	}
 }
@@ -139,7 +152,7 @@ func f() int { panic("while loading") }
 
 func Handle(c *wake.Context, e wake.Event) error { c.Log(x); return nil }
 `)
-	out, err := p.Invoke(t.Context(), prog, wake.Event{}, 1, tight, waketest.NewHost(nil, nil))
+	out, err := p.Invoke(t.Context(), prog, wake.Event{}, 1, tight, testhost.New(nil))
 	if err != nil || out.Result != Broken || !strings.Contains(out.Reason, "while loading") {
 		t.Errorf("%+v, %v", out, err)
 	}
@@ -147,7 +160,7 @@ func Handle(c *wake.Context, e wake.Event) error { c.Log(x); return nil }
 
 // blockingHost blocks in Stat until it is released.
 type blockingHost struct {
-	wake.Host
+	*testhost.Host
 	entered, release chan struct{}
 }
 
@@ -211,7 +224,7 @@ func TestConcurrent(t *testing.T) {
 		wg.Go(func() {
 			want := strings.Repeat("x", i)
 			host := waketest.NewHost(map[string]string{"/in": want}, nil)
-			out, err := p.Invoke(t.Context(), progs[i%3], wake.Event{Path: "/in", Name: "f"}, 1, progs[0].Spec.Budget, host)
+			out, err := p.Invoke(t.Context(), progs[i%3], wake.Event{Path: "/in", Name: "f"}, 1, progs[0].Spec.Budget, testhost.Of(host))
 			a, serr := host.Stat("/out/f", true)
 			if err != nil || out.Failed() || serr != nil || a.Size != int64(i) {
 				failed.Add(1)
@@ -231,7 +244,7 @@ func TestIdleWorkerDies(t *testing.T) {
 	prog := compile(t, copyScript)
 	host := waketest.NewHost(map[string]string{"/in": "x"}, nil)
 	for range 3 {
-		out, err := p.Invoke(t.Context(), prog, wake.Event{Path: "/in", Name: "f"}, 1, prog.Spec.Budget, host)
+		out, err := p.Invoke(t.Context(), prog, wake.Event{Path: "/in", Name: "f"}, 1, prog.Spec.Budget, testhost.Of(host))
 		if err != nil || out.Failed() {
 			t.Fatalf("%+v, %v", out, err)
 		}
@@ -255,7 +268,7 @@ func TestIdleWorkerDies(t *testing.T) {
 // as the likely cause.
 func TestKilled(t *testing.T) {
 	p := newPool(t)
-	host := &blockingHost{waketest.NewHost(nil, nil), make(chan struct{}), make(chan struct{})}
+	host := &blockingHost{testhost.New(nil), make(chan struct{}), make(chan struct{})}
 	defer close(host.release)
 	go func() {
 		<-host.entered
@@ -295,7 +308,7 @@ func TestIdleTimeout(t *testing.T) {
 	defer p.Close()
 	prog := compile(t, copyScript)
 	host := waketest.NewHost(map[string]string{"/in": "x"}, nil)
-	if _, err := p.Invoke(t.Context(), prog, wake.Event{Path: "/in", Name: "f"}, 1, prog.Spec.Budget, host); err != nil {
+	if _, err := p.Invoke(t.Context(), prog, wake.Event{Path: "/in", Name: "f"}, 1, prog.Spec.Budget, testhost.Of(host)); err != nil {
 		t.Fatal(err)
 	}
 	testkit.Until(t, "the idle worker ends", func() bool { return p.workers() == 0 })
@@ -338,7 +351,7 @@ func BenchmarkTrivial(b *testing.B) {
 	h := waketest.NewHost(nil, nil)
 	for b.Loop() {
 		if out, err := p.Invoke(b.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/a"}, 1, prog.Spec.Budget,
-			h); err != nil || out.Failed() {
+			testhost.Of(h)); err != nil || out.Failed() {
 			b.Fatal(out, err)
 		}
 	}
@@ -349,7 +362,7 @@ func BenchmarkReadWrite(b *testing.B) {
 	prog := compile(b, copyScript)
 	h := waketest.NewHost(map[string]string{"/in": "hello"}, nil)
 	for b.Loop() {
-		if out, err := p.Invoke(b.Context(), prog, wake.Event{Path: "/in", Name: "f"}, 1, prog.Spec.Budget, h); err != nil ||
+		if out, err := p.Invoke(b.Context(), prog, wake.Event{Path: "/in", Name: "f"}, 1, prog.Spec.Budget, testhost.Of(h)); err != nil ||
 			out.Failed() {
 			b.Fatal(out, err)
 		}
@@ -362,7 +375,7 @@ func BenchmarkSpawn(b *testing.B) {
 	prog := compile(b, trivial)
 	h := waketest.NewHost(nil, nil)
 	for b.Loop() {
-		if out, err := p.Invoke(b.Context(), prog, wake.Event{}, 1, prog.Spec.Budget, h); err != nil || out.Failed() {
+		if out, err := p.Invoke(b.Context(), prog, wake.Event{}, 1, prog.Spec.Budget, testhost.Of(h)); err != nil || out.Failed() {
 			b.Fatal(out, err)
 		}
 	}
@@ -391,7 +404,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 	pool := NewPool(Options{})
 	defer pool.Close()
-	out, err := pool.Invoke(t.Context(), prog, fileEvent, 1, prog.Spec.Budget, waketest.NewHost(nil, nil))
+	out, err := pool.Invoke(t.Context(), prog, fileEvent, 1, prog.Spec.Budget, testhost.New(nil))
 	if want := "level=INFO msg=hello path=/in/file.txt\nlevel=ERROR msg=bad n=1\n"; err != nil || out.Output != want {
 		t.Errorf("%v: %+v", err, out)
 	}

@@ -1,10 +1,8 @@
 package worker
 
 import (
-	"fmt"
 	"time"
 
-	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
@@ -15,11 +13,7 @@ func (s *server) onPostpone(d *protocol.Decoder) error {
 		return err
 	}
 
-	if postponer, ok := s.host.(wake.Postponer); ok {
-		s.c.PutError(postponer.Postpone(e, delay, reason))
-	} else {
-		s.c.PutError(fmt.Errorf("postpone: %w", wake.ErrNotSupported))
-	}
+	s.c.PutError(s.host.Postpone(e, delay, reason))
 	return nil
 }
 
@@ -29,7 +23,6 @@ func (s *server) onResumed(d *protocol.Decoder) error {
 		return err
 	}
 
-	postponer, ok := s.host.(wake.Postponer)
-	s.c.PutBool(ok && postponer.Resumed())
+	s.c.PutBool(s.host.Resumed())
 	return nil
 }

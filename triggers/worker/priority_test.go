@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
@@ -35,7 +36,7 @@ func TestPriority(t *testing.T) {
 	run := func() (counts []int, good bool) {
 		good = true
 		out, err := p.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/in/a", Name: "a"}, 1,
-			prog.Spec.Budget, host)
+			prog.Spec.Budget, testhost.Of(host))
 		if err != nil || out.Result != Succeeded {
 			t.Fatalf("%+v, %v", out, err)
 		}

@@ -1,9 +1,6 @@
 package worker
 
 import (
-	"fmt"
-
-	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
@@ -14,10 +11,6 @@ func (s *server) onSetProblem(d *protocol.Decoder) error {
 		return err
 	}
 
-	if setter, ok := s.host.(wake.ProblemSetter); ok {
-		s.c.PutError(setter.SetProblem(name, text))
-	} else {
-		s.c.PutError(fmt.Errorf("set problem: %w", wake.ErrNotSupported))
-	}
+	s.c.PutError(s.host.SetProblem(name, text))
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
@@ -238,7 +239,7 @@ func TestProtocolAbuse(t *testing.T) {
 			budget := tight
 			budget.Wall, budget.CPU = time.Second, time.Minute
 			e := wake.Event{Type: fakeEvent, Path: name}
-			out, err := pool.Invoke(t.Context(), prog, e, 1, budget, host)
+			out, err := pool.Invoke(t.Context(), prog, e, 1, budget, testhost.Of(host))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -251,7 +252,7 @@ func TestProtocolAbuse(t *testing.T) {
 			t.Log(out.Result, out.Reason)
 		})
 	}
-	out, err := pool.Invoke(t.Context(), prog, wake.Event{Path: "/f"}, 1, tight, waketest.NewHost(nil, nil))
+	out, err := pool.Invoke(t.Context(), prog, wake.Event{Path: "/f"}, 1, tight, testhost.New(nil))
 	if err != nil || out.Result != Succeeded {
 		t.Errorf("afterwards: %+v, %v", out, err)
 	}
@@ -269,7 +270,7 @@ func FuzzServe(f *testing.F) {
 		defer r.Close()
 		defer w.Close()
 		host := waketest.NewHost(map[string]string{"/a": "1", "/d/b": "2"}, nil)
-		s := &server{host: host, budget: tight, c: protocol.NewConn(w), spec: new(script.Spec)}
+		s := &server{host: testhost.Of(host), budget: tight, c: protocol.NewConn(w), spec: new(script.Spec)}
 		defer s.close()
 		done := make(chan struct{})
 		go func() {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/command"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
@@ -44,7 +45,7 @@ func TestRecordedFrames(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		node, ended := startRecordedCall(t)
+		node, ended := startRecordedCall(t, version)
 		got := readFrame(t, node)
 		for i, line := range strings.Fields(string(text)) {
 			frame, err := hex.DecodeString(line)
@@ -87,8 +88,21 @@ func socketPair(t *testing.T) (a, b *protocol.Conn) {
 	return a, b
 }
 
+// recordedHost responds as the host did when a version was recorded.
+type recordedHost struct {
+	echoHost
+	version int
+}
+
+func (h recordedHost) Made(dir, pattern string) (bool, error) {
+	if h.version <= 7 {
+		return false, wake.ErrNotSupported
+	}
+	return h.echoHost.Made(dir, pattern)
+}
+
 // startRecordedCall runs the node's side of a call, and returns the worker's end of its socket.
-func startRecordedCall(t *testing.T) (*protocol.Conn, <-chan completion) {
+func startRecordedCall(t *testing.T, version int) (*protocol.Conn, <-chan completion) {
 	now := time.Unix(1_800_000_000, 5)
 	host := waketest.NewHost(map[string]string{"/in/a": "hello"}, func() time.Time { return now })
 	host.Secrets = map[string]string{"key": "secret"}
@@ -108,7 +122,7 @@ func startRecordedCall(t *testing.T) (*protocol.Conn, <-chan completion) {
 		p: &process{conn: ours}, prog: prog, attempt: 2, key: "the key", started: now,
 		events: []wake.Event{{Type: wake.Arrive, Path: "/in/a", Name: "a", OldPath: "/old", Size: 5, Time: now}},
 		server: server{
-			host: echoHost{host, make(chan struct{})}, budget: budget, c: ours, spec: prog.Spec, ctx: context.Background(),
+			host: recordedHost{echoHost{testhost.Of(host), make(chan struct{})}, version}, budget: budget, c: ours, spec: prog.Spec, ctx: context.Background(),
 		},
 	}
 	r.server.programs.launcher = &launcher{Launcher: newProgramPool(t).launcher.Load().Launcher}
@@ -179,7 +193,7 @@ func askNode(t *testing.T, node *protocol.Conn, frame []byte) []byte {
 
 // record writes the recording of today's worker.
 func record(t *testing.T) {
-	node, _ := startRecordedCall(t)
+	node, _ := startRecordedCall(t, script.NewestProtocol())
 	worker, theirs := socketPair(t)
 	session := guest.NewSession(theirs.File)
 	session.Output = io.Discard // its frames get no answer
@@ -229,10 +243,7 @@ func useHost(host wake.Host) error {
 	if err != nil {
 		return err
 	}
-	sharer := f.(interface {
-		Share(wake.HostFile, int64) (int64, error)
-	})
-	_, _ = sharer.Share(f, 1) // the host refuses it
+	_, _ = host.Share(f, f, 1) // the host refuses it
 	return errors.Join(f.Close(), host.Mkdir("/plain", 0o750))
 }
 

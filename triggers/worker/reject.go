@@ -1,9 +1,6 @@
 package worker
 
 import (
-	"fmt"
-
-	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
@@ -14,10 +11,6 @@ func (s *server) onReject(d *protocol.Decoder) error {
 		return err
 	}
 
-	if rejecter, ok := s.host.(wake.Rejecter); ok {
-		s.c.PutError(rejecter.Reject(e, reason))
-	} else {
-		s.c.PutError(fmt.Errorf("reject: %w", wake.ErrNotSupported))
-	}
+	s.c.PutError(s.host.Reject(e, reason))
 	return nil
 }

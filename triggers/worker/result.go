@@ -12,16 +12,6 @@ import (
 // maxSourceBytes limits the paths of one result's sources, which the node holds in memory.
 const maxSourceBytes = 64 << 20
 
-// deriver and dirMaker are the optional interfaces of a wake.Host that package wake declares.
-type deriver interface {
-	CreateResult(path string, from []string) (wake.HostFile, error)
-	RestrictResult(path string, from []string) error
-}
-
-type dirMaker interface {
-	MakeDir(path string, forResult bool) error
-}
-
 func (s *server) onResult(o protocol.Op, d *protocol.Decoder) error {
 	p := s.path(d)
 	for range d.Count() {
@@ -42,18 +32,15 @@ func (s *server) onResult(o protocol.Op, d *protocol.Decoder) error {
 	from := s.sources
 	s.sources = nil
 	s.sourceBytes = 0
-	h, ok := s.host.(deriver)
 	switch {
 	case tooMany:
 		return wake.ErrNameTooLong
-	case !ok:
-		return wake.ErrNotSupported
 	case o == protocol.OpRestrictResult:
-		return h.RestrictResult(p, from)
+		return s.host.RestrictResult(p, from)
 	case len(s.files) >= maxOpen:
 		return protocol.ErrTooManyOpen
 	}
-	f, err := h.CreateResult(p, from)
+	f, err := s.host.CreateResult(p, from)
 	if err != nil {
 		return err
 	}
@@ -67,8 +54,5 @@ func (s *server) onMakeDir(d *protocol.Decoder) error {
 	if err := d.End(); err != nil {
 		return err
 	}
-	if h, ok := s.host.(dirMaker); ok {
-		return h.MakeDir(p, forResult)
-	}
-	return s.host.Mkdir(p, 0o755)
+	return s.host.MakeDir(p, forResult)
 }

@@ -31,7 +31,7 @@ func (e *budgetError) Error() string { return e.what }
 // server serves the calls of one invocation on the node, and does the accounting for them.
 type server struct {
 	hostMu sync.Mutex // serializes all use of host and its files; not held during network waits
-	host   wake.Host
+	host   Host
 	budget wake.Budget
 	c      *protocol.Conn
 
@@ -465,18 +465,16 @@ func (s *server) onShare(d *protocol.Decoder) error {
 	if src.flag&wake.OpenRead == 0 || dst.flag&wake.OpenWrite == 0 {
 		return fs.ErrPermission
 	}
-	h, ok := dst.HostFile.(interface {
-		Share(src wake.HostFile, size int64) (int64, error)
-	})
-	if !ok {
-		return wake.ErrNotSupported
-	}
 	// One byte more than the budget is enough to exceed it, and keeps the sums from overflowing.
 	charged := int(min(size-1, max(s.budget.Read, s.budget.Write), math.MaxInt64/4) + 1)
 	if err := cmp.Or(s.countWrite(charged), s.countRead(charged)); err != nil {
 		return err
 	}
-	n, err := h.Share(src.HostFile, size)
+	n, err := s.host.Share(dst.HostFile, src.HostFile, size)
+	if errors.Is(err, wake.ErrNotSupported) { // the worker now copies the data, which is charged then
+		s.written.Add(-int64(charged))
+		s.read.Add(-int64(charged))
+	}
 	s.c.PutInt(n)
 	return err
 }

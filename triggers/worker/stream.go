@@ -1,10 +1,7 @@
 package worker
 
 import (
-	"bytes"
-	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"math"
@@ -16,39 +13,6 @@ import (
 // This file has the HTTP requests whose bodies need not fit in memory. The node reads the request
 // body from a file that the worker has open, so it can send it again after a redirect. The worker
 // pulls the response body one frame at a time. An invocation has at most one stream.
-
-// streamer is the optional Host interface for such requests; see package wake.
-type streamer interface {
-	StreamHTTP(ctx context.Context, r wake.Request, file io.ReaderAt, size int64) (wake.Response, io.ReadCloser, error)
-}
-
-// streamerOf returns the streamer of a Host. One that has only wake.Outbound gets bodies in memory.
-func streamerOf(host wake.Host) streamer {
-	switch h := host.(type) {
-	case streamer:
-		return h
-	case wake.Outbound:
-		return buffered{h}
-	}
-	return buffered{noOutbound{}}
-}
-
-type buffered struct{ wake.Outbound }
-
-func (b buffered) StreamHTTP(
-	ctx context.Context, r wake.Request, file io.ReaderAt, size int64,
-) (res wake.Response, body io.ReadCloser, err error) {
-	if size > wake.MaxBody {
-		return res, nil, fmt.Errorf("http: this host cannot send more than %d bytes: %w", wake.MaxBody, wake.ErrFileTooLarge)
-	}
-	if file != nil {
-		if r.Body, err = io.ReadAll(io.NewSectionReader(file, 0, size)); err != nil {
-			return res, nil, err
-		}
-	}
-	res, err = b.HTTP(ctx, r)
-	return res, io.NopCloser(bytes.NewReader(res.Body)), err
-}
 
 func (s *server) onStream(o protocol.Op, d *protocol.Decoder) error {
 	switch o {
@@ -84,7 +48,7 @@ func (s *server) openStream(d *protocol.Decoder) error {
 		// The Host gets only the range, and a request without an offset.
 		file = io.NewSectionReader(sharedFile{s, id}, offset, size)
 	}
-	res, body, err := streamerOf(s.host).StreamHTTP(s.ctx, r, file, size)
+	res, body, err := s.host.StreamHTTP(s.ctx, r, file, size)
 	s.stream = body
 	if !s.putHead(&res, err) {
 		s.closeStream()

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
-	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
 // TestStarved checks that time spent waiting for a CPU does not count against the wall budget.
@@ -37,7 +37,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	budget := prog.Spec.Budget
 	invoke := func() Outcome {
 		out, err := p.Invoke(t.Context(), prog, wake.Event{Type: wake.Arrive, Path: "/a", Name: "a"}, 1, budget,
-			waketest.NewHost(nil, nil))
+			testhost.New(nil))
 		if err != nil {
 			t.Fatal(err)
 		}

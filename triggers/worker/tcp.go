@@ -2,7 +2,6 @@ package worker
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io/fs"
 	"slices"
@@ -39,30 +38,14 @@ func inBackground(transfer func() transferred) chan transferred {
 	return result
 }
 
-// dial connects for the script or for one of its programs. It is safe for concurrent use.
-func (s *server) dial(ctx context.Context, address string) (wake.HostConn, error) {
-	dialer, ok := s.host.(wake.Dialer)
-	if !ok {
-		return nil, fmt.Errorf("tcp: %w", wake.ErrNotSupported)
-	}
-	return dialer.Dial(ctx, address)
-}
-
-// noteWaiting tells the Host that the script begins or ends a wait for the network.
-func (s *server) noteWaiting(on bool) {
-	if h, ok := s.host.(interface{ NoteWaiting(bool) }); ok {
-		h.NoteWaiting(on)
-	}
-}
-
 func (s *server) onDial(d *protocol.Decoder) error {
 	address := d.Text()
 	if err := d.End(); err != nil {
 		return err
 	}
-	s.noteWaiting(true)
-	c, err := s.dial(s.ctx, address)
-	s.noteWaiting(false)
+	s.host.NoteWaiting(true)
+	c, err := s.host.Dial(s.ctx, address)
+	s.host.NoteWaiting(false)
 	s.c.PutError(err)
 	if err == nil {
 		if s.conns == nil {
@@ -157,8 +140,8 @@ func (s *server) await(transfer *chan transferred) error {
 		s.poll = firstPoll
 	}
 	if s.poll > firstPoll {
-		s.noteWaiting(true)
-		defer s.noteWaiting(false)
+		s.host.NoteWaiting(true)
+		defer s.host.NoteWaiting(false)
 	}
 	select {
 	case result := <-*transfer:

@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
-	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
 // echoHost has connections without any buffer, to a server that echoes.
 type echoHost struct {
-	*waketest.Host
+	*testhost.Host
 	hungUp chan struct{}
 }
 
@@ -83,7 +83,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	} {
 		budget := wake.Budget{CPU: time.Minute, Wall: 3 * time.Minute, Memory: 256 << 20, Read: 1 << 20, Write: 1 << 20, Ops: 2}
 		tt.change(&budget)
-		host := echoHost{waketest.NewHost(nil, nil), make(chan struct{})}
+		host := echoHost{testhost.New(nil), make(chan struct{})}
 		out, err := pool.Invoke(t.Context(), prog, wake.Event{Name: tt.name}, 1, budget, host)
 		if err != nil || !strings.Contains(out.Output+out.Reason, tt.want) {
 			t.Fatalf("%s: %+v, %v; want %q", tt.name, out, err, tt.want)

@@ -1,10 +1,8 @@
 package worker
 
 import (
-	"fmt"
 	"time"
 
-	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
@@ -16,13 +14,11 @@ func (s *server) onUsage(d *protocol.Decoder) error {
 	}
 
 	var err error
-	switch metered, ok := s.host.(wake.Metered); {
-	case !ok:
-		err = fmt.Errorf("usage: %w", wake.ErrNotSupported)
-	case query == protocol.UsageOfHour:
-		s.unreadUsage, err = metered.Usage(hour)
-	case query == protocol.UsageStored:
-		s.unreadUsage, err = metered.Stored()
+	switch query {
+	case protocol.UsageOfHour:
+		s.unreadUsage, err = s.host.Usage(hour)
+	case protocol.UsageStored:
+		s.unreadUsage, err = s.host.Stored()
 	}
 	if over := s.checkWall(); over != nil {
 		return over

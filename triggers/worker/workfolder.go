@@ -6,13 +6,6 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/workspace"
 )
 
-// workHost is an optional interface of a wake.Host that has a work folder.
-type workHost interface {
-	// UseWorkSpace says where the folder's files are kept. memory returns how many bytes of memory
-	// the folder takes, and may be called at any time.
-	UseWorkSpace(space *workspace.Space) (memory func() int64)
-}
-
 // workFolder accounts for the work folder of an invocation.
 type workFolder struct {
 	space  *workspace.Space
@@ -32,8 +25,8 @@ func (s *server) newWorkFolder(scratch string) workFolder {
 		w.over = &budgetError{fmt.Sprintf("scratch budget of %s exceeded", formatSize(s.spec.Scratch))}
 	}
 
-	if host, ok := s.host.(workHost); ok {
-		w.memory = host.UseWorkSpace(w.space)
+	if s.host != nil { // Pool.Load has none
+		w.memory = s.host.UseWorkSpace(w.space)
 	}
 	return w
 }

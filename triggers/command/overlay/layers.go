@@ -16,6 +16,7 @@ import (
 // Options describe one run of a program.
 type Options struct {
 	Host     wake.Host
+	Owner    uint32    // the user as whom the function runs
 	Terminal *Terminal // nil unless the program is a command line
 
 	// These are as in wake.Cmd.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/command/terminal"
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
@@ -31,7 +32,7 @@ func newCall(t *testing.T, w *waketest.World) *call {
 		t.Fatal(err)
 	}
 
-	c := &call{t: t, Layers: New(Options{Host: w.Host, Terminal: terminal, State: "/state"})}
+	c := &call{t: t, Layers: New(Options{Host: w.Host, Owner: testhost.Owner, Terminal: terminal, State: "/state"})}
 	c.guards = NewGuards(c.Layers)
 	c.must(c.Enter(here))
 	return c
@@ -155,7 +156,7 @@ func TestPrivateNamesAreOptional(t *testing.T) {
 
 func TestSharedStateIsRefused(t *testing.T) {
 	w := waketest.New(t, map[string]string{"/state/x": ""})
-	err := New(Options{Host: w.Host, State: "/state"}).Enter(here)
+	err := New(Options{Host: w.Host, Owner: testhost.Owner, State: "/state"}).Enter(here)
 	if r, ok := errors.AsType[*Refusal](err); !ok || r.Cause != StateShared {
 		t.Errorf("the error is %v", err)
 	}

@@ -21,10 +21,7 @@ func (l *Layers) IsReserved(dir, name string) bool {
 }
 
 // isForeign reports whether a file belongs to another user than the function's.
-func (l *Layers) isForeign(a *wake.Attr) bool {
-	host, ok := l.o.Host.(interface{ Owner() uint32 })
-	return ok && a.UID != host.Owner()
-}
+func (l *Layers) isForeign(a *wake.Attr) bool { return a.UID != l.o.Owner }
 
 // checkState returns an error unless only the function's user can use the state directory. An
 // interpreter loads modules from beside its script, so whoever could write there could run code.

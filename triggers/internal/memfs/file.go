@@ -47,7 +47,7 @@ func (t *FS) Open(name string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostF
 		t.touch(n)
 	}
 	n.opens++
-	return &file{t: t, n: n, flag: flag}, n.info(path.Base(name)), nil
+	return &File{t: t, n: n, flag: flag}, n.info(path.Base(name)), nil
 }
 
 func (n *node) resize(size int64) error {
@@ -60,7 +60,8 @@ func (n *node) resize(size int64) error {
 	return nil
 }
 
-type file struct {
+// A File is an open file of an FS.
+type File struct {
 	t    *FS
 	n    *node
 	flag wake.OpenFlag
@@ -68,7 +69,8 @@ type file struct {
 	written bool
 }
 
-func (f *file) ReadAt(p []byte, off int64) (int, error) {
+// ReadAt implements wake.HostFile.
+func (f *File) ReadAt(p []byte, off int64) (int, error) {
 	f.t.mu.Lock()
 	defer f.t.mu.Unlock()
 	if f.flag&wake.OpenRead == 0 {
@@ -91,7 +93,8 @@ func (f *file) ReadAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-func (f *file) WriteAt(p []byte, off int64) (int, error) {
+// WriteAt implements wake.HostFile.
+func (f *File) WriteAt(p []byte, off int64) (int, error) {
 	f.t.mu.Lock()
 	defer f.t.mu.Unlock()
 	switch {
@@ -113,7 +116,7 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 }
 
 // Truncate changes the size of the file, even if it has no name any more.
-func (f *file) Truncate(size int64) error {
+func (f *File) Truncate(size int64) error {
 	f.t.mu.Lock()
 	defer f.t.mu.Unlock()
 	switch {
@@ -126,7 +129,8 @@ func (f *file) Truncate(size int64) error {
 	return f.n.resize(size)
 }
 
-func (f *file) Close() error {
+// Close implements wake.HostFile.
+func (f *File) Close() error {
 	f.t.mu.Lock()
 	defer f.t.mu.Unlock()
 	if f.written {

@@ -1,4 +1,4 @@
-// Package memfs is a wake.Host whose names and attributes are in memory. It is the file system of
+// Package memfs has the files of a wake.Host, with names and attributes in memory. They are those of
 // package waketest, and the work folder of a call on a node. It behaves as a cluster does for a
 // function of root: it checks no permissions. Its user decides where the bytes of files are kept.
 package memfs
@@ -48,8 +48,6 @@ type FS struct {
 	root    *node
 	lastIno uint64
 }
-
-var _ wake.Host = (*FS)(nil)
 
 // node is one inode; hard links share it.
 type node struct {

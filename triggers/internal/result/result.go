@@ -26,7 +26,13 @@ type Inode struct {
 
 // Files is the file system of one call. Its errors are those of a wake.Host.
 type Files interface {
-	wake.Host
+	// These are the methods of a wake.Host.
+	Stat(path string, follow bool) (wake.Attr, error)
+	Open(path string, flag wake.OpenFlag, perm iofs.FileMode) (wake.HostFile, wake.Attr, error)
+	Remove(path string) error
+	Rename(oldPath, newPath string) error
+	SetAttr(path string, change wake.Change) error
+
 	// Barriers returns source, following symbolic links, and then the directories above it that do
 	// not contain result. result need not exist. A source that stands for others, as a file in the
 	// work folder does, has one such list for each.

@@ -30,7 +30,7 @@ func must(t *testing.T, err error) {
 
 func TestConformance(t *testing.T) {
 	testkit.Slow(t)
-	hosttest.Run(t, "../../hosttest/testdata", func(t *testing.T) wake.Host { return newFS(t, New("", 1<<30)) })
+	hosttest.Run(t, "../../hosttest/testdata", func(t *testing.T) hosttest.Files { return newFS(t, New("", 1<<30)) })
 }
 
 // Files that share slots in turn must read as their twins on a local disk do.

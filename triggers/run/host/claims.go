@@ -10,6 +10,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi/wait"
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // A program's locks do not leave its sandbox. One that opens a database beside an application on a
@@ -39,9 +40,14 @@ type claim struct {
 
 const sqliteMagic = "SQLite format 3\x00"
 
-// Claim is the optional method of a wake.HostFile that the sandbox of a program calls.
-func (f *File) Claim() error {
-	h, ino := f.h, f.f.Ino()
+// Claim implements command.Host.
+func (h *Host) Claim(file wake.HostFile) error {
+	f, ok := file.(*File)
+	if !ok { // nobody else has the files of the work folder
+		return nil
+	}
+
+	ino := f.f.Ino()
 	if _, ok := h.claims.files[ino]; ok || f.atEnd {
 		return nil
 	}

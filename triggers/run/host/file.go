@@ -7,6 +7,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/memfs"
+	"github.com/wakefs/wakefs/triggers/internal/wholefile"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -62,22 +64,44 @@ func (f *File) WriteAt(p []byte, off int64) (int, error) {
 	return len(p), nil
 }
 
-// Share is the optional method of a wake.HostFile.
-func (f *File) Share(src wake.HostFile, size int64) (int64, error) {
-	from, ok := src.(*File)
+// Share implements wake.Host.
+func (h *Host) Share(dst, src wake.HostFile, size int64) (int64, error) {
+	to, ok := dst.(*File)
 	if !ok { // the function's own files and those of its work folder have no stripes
-		buf := make([]byte, max(1, min(size, 1<<20)))
-		return io.CopyBuffer(io.NewOffsetWriter(f, 0), io.NewSectionReader(src, 0, size), buf)
+		return 0, wake.ErrNotSupported
 	}
-	if from.flag&wake.OpenRead == 0 || f.flag&wake.OpenWrite == 0 {
+	from, ok := src.(*File)
+	if !ok {
+		buf := make([]byte, max(1, min(size, 1<<20)))
+		return io.CopyBuffer(io.NewOffsetWriter(to, 0), io.NewSectionReader(src, 0, size), buf)
+	}
+	if from.flag&wake.OpenRead == 0 || to.flag&wake.OpenWrite == 0 {
 		return 0, iofs.ErrPermission
 	}
-	n, err := client.CopyRange(f.h.ctx, from.f, 0, f.f, 0, size)
+	n, err := client.CopyRange(h.ctx, from.f, 0, to.f, 0, size)
 	return n, toScript(err)
 }
 
-// Truncate changes the size of the file, even if it has no name any more.
-func (f *File) Truncate(size int64) error {
+// ReadWhole implements wake.Host.
+func (h *Host) ReadWhole(name string) ([]byte, bool, error) { return wholefile.Read(h.Open, name) }
+
+// WriteWhole implements wake.Host.
+func (h *Host) WriteWhole(name string, data []byte, perm iofs.FileMode) error {
+	return wholefile.Write(h.Open, name, data, perm)
+}
+
+// Truncate implements command.Host.
+func (h *Host) Truncate(f wake.HostFile, size int64) error {
+	switch f := f.(type) {
+	case *File:
+		return f.truncate(size)
+	case *memfs.File:
+		return f.Truncate(size)
+	}
+	return iofs.ErrPermission // it is one of the function's own files
+}
+
+func (f *File) truncate(size int64) error {
 	if f.flag&wake.OpenWrite == 0 {
 		return iofs.ErrPermission
 	}

@@ -27,7 +27,8 @@ import (
 )
 
 // Host is the file system as one invocation sees and changes it: a client inside an optimistic
-// transaction. It implements wake.Host and is not safe for concurrent use.
+// transaction. It has the methods of worker.Host for files and for the network, and is not safe for
+// concurrent use.
 type Host struct {
 	egress.Scope
 	// CheckStored fails if data of the call's Tx has waited so long that the disks no longer have

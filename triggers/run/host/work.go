@@ -149,7 +149,7 @@ func (h *Host) createInWork(name string, from []string) (wake.HostFile, error) {
 	}
 
 	files := h.workFiles()
-	if err := wake.NewContext(files, wake.Invocation{}).MkdirAll(path.Dir(name)); err != nil {
+	if err := h.mkdirAllInWork(path.Dir(name)); err != nil {
 		return nil, err
 	}
 	if old, err := files.Stat(name, false); err == nil && !old.Mode.IsDir() {
@@ -198,4 +198,18 @@ func (h *Host) withinWork(method func(*memfs.FS, string, string) error, oldName,
 		return iofs.ErrInvalid
 	}
 	return method(h.workFiles(), oldName, newName)
+}
+
+// mkdirAllInWork creates a directory of the work folder, and its missing parents.
+func (h *Host) mkdirAllInWork(dir string) error {
+	files := h.workFiles()
+	_, err := files.Stat(dir, true)
+	if !errors.Is(err, iofs.ErrNotExist) {
+		return err // if dir is not a directory, the use of a name in it fails
+	}
+
+	if err := h.mkdirAllInWork(path.Dir(dir)); err != nil {
+		return err
+	}
+	return files.Mkdir(dir, 0o755)
 }

@@ -2,7 +2,11 @@ package waketest
 
 import (
 	"io/fs"
+	"math"
+	"path"
+	"slices"
 
+	"github.com/wakefs/wakefs/triggers/internal/wholefile"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -75,6 +79,34 @@ func (h *Host) MoveGuarded(old, name string) error { return h.files.MoveGuarded(
 // RestrictResult serves [wake.Context.Inherit]. Tests do not call it.
 func (h *Host) RestrictResult(name string, from []string) error {
 	return h.files.RestrictResult(name, from)
+}
+
+// ReadWhole implements wake.Host.
+func (h *Host) ReadWhole(name string) ([]byte, bool, error) { return wholefile.Read(h.Open, name) }
+
+// WriteWhole implements wake.Host.
+func (h *Host) WriteWhole(name string, data []byte, perm fs.FileMode) error {
+	return wholefile.Write(h.Open, name, data, perm)
+}
+
+// Share implements wake.Host. Files in memory share no data.
+func (h *Host) Share(_, _ wake.HostFile, _ int64) (int64, error) { return 0, wake.ErrNotSupported }
+
+// MakeDir implements wake.Host. There are no default ACLs in a test.
+func (h *Host) MakeDir(name string, _ bool) error { return h.files.Mkdir(name, 0o755) }
+
+// Made implements wake.Host. A test has no transaction, so every file counts as made by the call.
+func (h *Host) Made(dir, pattern string) (bool, error) {
+	entries, err := h.files.ReadDir(dir, "", math.MaxInt)
+	return slices.ContainsFunc(entries, func(entry wake.Attr) bool {
+		matches, _ := path.Match(pattern, entry.Name) // a malformed pattern matches nothing
+		return matches
+	}), err
+}
+
+// Unit implements wake.Host. A test reads no directives, so no file goes with another.
+func (h *Host) Unit(file string, _ []string) (own, sources []string, err error) {
+	return nil, []string{file}, nil
 }
 
 // content is a memfs.Content in the test's memory.

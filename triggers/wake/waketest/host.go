@@ -1,8 +1,10 @@
 package waketest
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"slices"
@@ -57,19 +59,7 @@ type Host struct {
 	mu    *sync.Mutex // guards the writes to Rejected, Postponed and OwnProblems; leaf lock
 }
 
-var (
-	_ wake.Host     = (*Host)(nil)
-	_ wake.Outbound = (*Host)(nil)
-	_ wake.Commands = (*Host)(nil)
-	_ wake.Dialer   = (*Host)(nil)
-	_ wake.Monitor  = (*Host)(nil)
-	_ wake.Metered  = (*Host)(nil)
-	_ wake.Stepper  = (*Host)(nil)
-	_ wake.Rejecter = (*Host)(nil)
-
-	_ wake.Postponer     = (*Host)(nil)
-	_ wake.ProblemSetter = (*Host)(nil)
-)
+var _ wake.Host = (*Host)(nil)
 
 // RunCommand implements wake.Commands by calling Run.
 func (h *Host) RunCommand(cmd *wake.Cmd) (wake.Exit, error) {
@@ -87,6 +77,26 @@ func (h *Host) HTTP(_ context.Context, r wake.Request) (wake.Response, error) {
 	}
 	return h.Serve(r)
 }
+
+// StreamHTTP implements wake.Host by calling Serve, with both bodies in memory.
+func (h *Host) StreamHTTP(
+	ctx context.Context, r wake.Request, file io.ReaderAt, size int64,
+) (wake.Response, io.ReadCloser, error) {
+	if file != nil {
+		r.Body = make([]byte, size)
+		if _, err := io.ReadFull(io.NewSectionReader(file, r.BodyOffset, size), r.Body); err != nil {
+			return wake.Response{}, nil, &fs.PathError{Op: "read", Path: r.BodyFile, Err: err}
+		}
+	}
+
+	res, err := h.HTTP(ctx, r)
+	body := io.NopCloser(bytes.NewReader(res.Body))
+	res.Body = nil
+	return res, body, err
+}
+
+// Failure implements wake.Host. Every call in a test is an ordinary one.
+func (h *Host) Failure() string { return "" }
 
 // Attention implements wake.Monitor.
 func (h *Host) Attention() ([]wake.Problem, error) { return h.Problems, nil }

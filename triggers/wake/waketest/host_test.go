@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/triggers/hosttest"
-	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 func TestReject(t *testing.T) {
@@ -15,5 +14,5 @@ func TestReject(t *testing.T) {
 func TestSetProblem(t *testing.T) { hosttest.SetProblem(t, New(t, nil).Context) }
 
 func TestHost(t *testing.T) {
-	hosttest.Run(t, "../../hosttest/testdata", func(*testing.T) wake.Host { return NewHost(nil, nil) })
+	hosttest.Run(t, "../../hosttest/testdata", func(*testing.T) hosttest.Files { return NewHost(nil, nil) })
 }

@@ -345,7 +345,7 @@ func (inProcess) ProbeImages(bool) error              { return errors.ErrUnsuppo
 func (p inProcess) Runnable() []string                { return p.programs }
 
 func (p inProcess) InvokeBatch(ctx context.Context, prog *script.Program, events []wake.Event, attempt int,
-	budget wake.Budget, host wake.Host,
+	budget wake.Budget, host worker.Host,
 ) (worker.Outcome, error) {
 	start := time.Now()
 	c := wake.NewContext(host, wake.Invocation{Trigger: prog.Spec.Name, Attempt: attempt, Budget: budget, Started: start})

@@ -301,14 +301,11 @@ func (f *clientFile) WriteAt(p []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
-// Share is the optional method of a wake.HostFile.
-func (f *clientFile) Share(src wake.HostFile, size int64) (n int64, err error) {
-	from, ok := src.(*clientFile)
-	if !ok {
-		return 0, wake.ErrNotSupported
-	}
-	err = f.h.call(protocol.OpShare,
-		func(c *protocol.Conn) { c.PutUint(f.id); c.PutUint(from.id); c.PutInt(size) },
+// Share implements wake.Host.
+func (h *client) Share(dst, src wake.HostFile, size int64) (n int64, err error) {
+	to, from := dst.(*clientFile), src.(*clientFile)
+	err = h.call(protocol.OpShare,
+		func(c *protocol.Conn) { c.PutUint(to.id); c.PutUint(from.id); c.PutInt(size) },
 		func(d *protocol.Decoder) {
 			if len(d.Rest) > 0 {
 				n = d.Int()

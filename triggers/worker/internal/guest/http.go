@@ -70,7 +70,7 @@ func (h *client) Secret(name string) (value string, err error) {
 	return value, errors.Join(lost, err)
 }
 
-// StreamHTTP implements streamer. Other requests wait until the stream is closed.
+// StreamHTTP implements wake.Host. Other requests wait until the stream is closed.
 func (h *client) StreamHTTP(
 	_ context.Context, r wake.Request, file io.ReaderAt, size int64,
 ) (res wake.Response, body io.ReadCloser, err error) {

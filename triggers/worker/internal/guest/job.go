@@ -6,7 +6,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
-// These methods implement the optional interfaces of wake.Context.RunJob.
+// These methods are those of wake.Host for wake.Context.RunJob.
 
 func (h *client) Failure() (reason string) {
 	// The node has no error for it.
