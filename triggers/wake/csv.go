@@ -48,7 +48,7 @@ func (l *lineReader) findTable(h tabular.Hints) (layout tabular.Layout, err erro
 		if err := l.skipTo(first); err != nil {
 			return layout, err
 		}
-		sample, end = l.r.Peek(bufferSize / 4)
+		sample, end = l.r.Peek(min(bufferSize/4, l.r.Size())) // more would hide the end of a small file
 		if len(sample) == 0 && end == io.EOF && h.Line > 0 {
 			return layout, &badRecord{fmt.Errorf("it has no line %d, which HeaderLine names", h.Line)}
 		}
