@@ -28,6 +28,8 @@ var exceptions = map[string]string{
 	// Pure arithmetic: a client codes and places its stripes, and the scheduler weighs nodes.
 	"fs/client":                        "chunks/ec chunks/conscience chunks/protection",
 	"triggers/dispatch/internal/sched": "chunks/conscience",
+	// Only tests import this fixture, which has the metadata and a disk in memory.
+	"triggers/internal/testcluster": "chunks meta",
 	// Attach may mount, and the admin API carries the records of users and keys.
 	"fs/node": "mount mount/frontend mount/account mount/s3/accesskey",
 }
@@ -158,16 +160,20 @@ var allowed = map[string]string{
 	"triggers/internal/memfs":        "fs fs/acl triggers/wake ./result",
 	"triggers/internal/optimization": "",
 	"triggers/internal/result":       "fs fs/acl triggers/wake",
-	"triggers/internal/workspace":    "triggers/wake ./memfs",
-	"triggers/layout":                "triggers/script",
+	"triggers/internal/testcluster": `
+		chunks fs fs/acl fs/client fs/funcapi fs/testkit meta triggers/calllog triggers/run/host triggers/wake/...`,
+	"triggers/internal/testhost":  "triggers/wake/... ./memfs ./workspace",
+	"triggers/internal/wholefile": "triggers/wake",
+	"triggers/internal/workspace": "triggers/wake ./memfs",
+	"triggers/layout":             "triggers/script",
 	"triggers/run": `
 		fs fs/acl fs/client fs/funcapi fs/funcapi/chain fs/funcapi/wait triggers/build/buildstore
 		triggers/calllog triggers/deploy/registry triggers/script triggers/wake triggers/worker triggers/run/...`,
-	"triggers/run/egress": "fs triggers/script triggers/wake",
+	"triggers/run/egress": "fs fs/funcapi triggers/script triggers/wake",
 	"triggers/run/gate":   "fs fs/funcapi/chain fs/funcapi/wait",
 	"triggers/run/host": `
 		fs fs/acl fs/client fs/funcapi/wait triggers/internal/memfs triggers/internal/result
-		triggers/internal/workspace triggers/run/internal/fold triggers/run/internal/rebase
+		triggers/internal/wholefile triggers/internal/workspace triggers/run/internal/fold triggers/run/internal/rebase
 		triggers/run/internal/written triggers/script triggers/wake ./egress ./gate`,
 	"triggers/run/imagekeeper": `
 		fs fs/client triggers/command/image triggers/deploy/registry triggers/run triggers/script triggers/wake
@@ -186,7 +192,7 @@ var allowed = map[string]string{
 	"triggers/wake/wakemail":   "triggers/wake",
 	"triggers/wake/wakenet":    "triggers/wake",
 	"triggers/wake/wakerclone": "triggers/wake triggers/internal/filenames",
-	"triggers/wake/waketest":   "triggers/internal/memfs triggers/wake",
+	"triggers/wake/waketest":   "triggers/internal/memfs triggers/internal/wholefile triggers/wake",
 	"triggers/watch": `
 		fs fs/funcapi triggers/deploy/registry triggers/dispatch/admit triggers/run/gate triggers/script`,
 	"triggers/worker": `
@@ -228,14 +234,14 @@ var allowed = map[string]string{
 		fs/sysmem fs/trust fs/wire meta mount mount/account mount/frontend mount/httpd mount/s3
 		mount/s3/accesskey triggers/calllog triggers/deploy triggers/deploy/registry triggers/dispatch
 		triggers/examples triggers/run triggers/run/imagekeeper triggers/run/usage triggers/script triggers/wake
-		triggers/worker ./console cmd/wakefs/internal/node/...`,
+		triggers/run/egress triggers/worker ./console cmd/wakefs/internal/node/...`,
 	"cmd/wakefs/internal/node/internal/activity": "fs fs/funcapi fs/glob fs/node/admin",
 	"cmd/wakefs/internal/node/internal/api": `
 		chunks/conscience chunks/protection fs fs/acl fs/client fs/disk fs/funcapi fs/funcapi/wait fs/node/admin
 		fs/stall fs/trust fs/wire meta mount/account mount/s3 mount/s3/accesskey triggers/calllog
 		triggers/deploy triggers/deploy/registry triggers/dispatch triggers/dispatch/passes triggers/install
 		triggers/run triggers/script triggers/wake triggers/watch ./activity ./datadir ./diagnosis ./disks
-		./functions ./grants ./health ./metarouter ./offsite ./peers ./scrub`,
+		triggers/run/egress ./functions ./grants ./health ./metarouter ./offsite ./peers ./scrub`,
 	"cmd/wakefs/internal/node/internal/backup": `
 		chunks/segment fs fs/disk fs/nodefile fs/trust meta ./datadir ./disks ./fencing`,
 	"cmd/wakefs/internal/node/internal/datadir": "chunks/segment fs fs/disk fs/glob fs/nodefile mount",
@@ -249,7 +255,7 @@ var allowed = map[string]string{
 	"cmd/wakefs/internal/node/internal/functions": `
 		chunks/ec fs fs/client fs/disk fs/lifecycle fs/trust fs/wire triggers/calllog triggers/deploy
 		triggers/deploy/registry triggers/dispatch triggers/run triggers/run/usage triggers/wake triggers/watch
-		./metarouter ./peers`,
+		triggers/run/egress ./metarouter ./peers`,
 	"cmd/wakefs/internal/node/internal/grants": `
 		fs fs/disk fs/node/admin triggers/install triggers/script triggers/worker`,
 	"cmd/wakefs/internal/node/internal/health":     "fs fs/node/admin",
