@@ -185,7 +185,7 @@ model: deps build ## the model of the whole product, on one node and on three: 1
 	  -run '^Test(MovedFolderAgainstTwin|CopiesPassBarriers)$$'
 
 .PHONY: upgrade
-upgrade: deps build ## upgrade three nodes under load from releases 0.2.0 to 0.9.0, built from the git history
+upgrade: deps build ## upgrade three nodes under load from the previous release, and refuse the one before; both from git
 	$(PLAIN_NODES) $(GO) test -v -timeout 2h -parallel 1 $(call tagged,upgrade)
 
 .PHONY: databases

@@ -291,9 +291,6 @@ type Lock struct {
 	Wait       bool
 	// Again reclaims a lock that the session holds, for example at a new leader. It never waits.
 	Again bool
-	// Acknowledges says that the session answers KindLockLost with LockAcknowledge. Mounts of
-	// release 0.4.0 or earlier do not.
-	Acknowledges bool
 	// Keep lets a mount's session keep the lock when its owner releases it; see Delegator. A
 	// request without it first gives back all kept locks on the file.
 	Keep bool

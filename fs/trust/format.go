@@ -1,6 +1,13 @@
 package trust
 
-import "github.com/wakefs/wakefs/fs"
+import (
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/wire"
+)
+
+// errEarlierRelease refuses a Request that lacks a field which release 0.10.0 sends.
+var errEarlierRelease = fs.E("join", fs.KindUnsupported, "",
+	&wire.ReleaseError{Node: wire.ThisRelease(), Caller: wire.EarlierReleases})
 
 // knownFormat is the metadata format that this release serves, as in meta.NewestFormat.
 const knownFormat = 5
@@ -11,6 +18,5 @@ func checkFormat(q *Request) error {
 	if q.Format >= knownFormat {
 		return nil
 	}
-	return fs.Errorf("join", fs.KindUnsupported, "",
-		"this file system has metadata format %d, which the joining node's release does not know; upgrade that node", knownFormat)
+	return errEarlierRelease
 }

@@ -395,11 +395,11 @@ type Request struct {
 	Secret []byte `json:"secret"`
 	Key    []byte `json:"key,omitempty"` // a mount's public key, PKIX
 	Name   string `json:"name"`          // the machine's display name
-	// History says that a joining node can serve a file system that keeps history.
+	// History is always set for a node. Only a node of release 0.10.0 reads it.
 	History bool `json:"history,omitempty"`
 	// Format is the newest metadata format that a joining node knows, or 0 if that is 4 or less.
 	Format int `json:"format,omitempty"`
-	// Folders says that a mount can use a token for one folder.
+	// Folders is set by every mount since release 0.6.0.
 	Folders bool `json:"folders,omitempty"`
 	// AskRemoved only asks whether the node Member was removed. It needs no secret.
 	AskRemoved bool `json:"ask_removed,omitempty"`
@@ -458,9 +458,8 @@ func (a *Authority) admit(ctx context.Context, q Request) (Answer, error) {
 	case a.list.isSuspended(&m):
 		return Answer{}, fs.Errorf("token", fs.KindPermission, "",
 			"this token's user is suspended; an administrator can run `wakefs user resume`")
-	case m.Folder != 0 && !q.Folders:
-		return Answer{}, fs.Errorf("token", fs.KindUnsupported, "",
-			"this token is for one folder, which this machine's release does not know; upgrade wakefs on this machine")
+	case m.Role == fs.MountMember && !q.Folders:
+		return Answer{}, errEarlierRelease
 	}
 	if m.Role == fs.NodeMember {
 		if err := checkFormat(&q); err != nil {

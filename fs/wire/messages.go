@@ -244,7 +244,7 @@ func appendLock(b []byte, l *fs.Lock) []byte {
 		b = fs.AppendUint(b, l.PID)
 		b = fs.AppendBool(b, l.Wait)
 		b = fs.AppendBool(b, l.Again)
-		b = fs.AppendBool(b, l.Acknowledges)
+		b = fs.AppendBool(b, true) // that the session sends LockAcknowledge, which a leader of 0.10.0 asks
 		return fs.AppendBool(b, l.Keep)
 	})
 }
@@ -253,9 +253,10 @@ func decodeLock(d *fs.Decoder) (l fs.Lock) {
 	record(d, func(r *fs.Decoder) {
 		l = fs.Lock{
 			Ino: fs.Ino(r.Uint()), Flock: r.Bool(), Owner: r.Uint(), Type: fs.LockType(r.Uint()),
-			Start: r.Int(), End: r.Int(), PID: r.Uint32(), Wait: r.Bool(), Again: r.Bool(), Acknowledges: r.Bool(),
-			Keep: r.Bool(),
+			Start: r.Int(), End: r.Int(), PID: r.Uint32(), Wait: r.Bool(), Again: r.Bool(),
 		}
+		_ = r.Bool() // see appendLock
+		l.Keep = r.Bool()
 	})
 	return l
 }

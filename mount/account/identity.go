@@ -7,8 +7,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// removedNote lists the IDs of the removed users, whose functions outlive them. It is no field of
-// the Directory, because a node of an earlier release would drop that when it changes a user.
+// removedNote lists the IDs of the removed users, whose functions outlive them.
 const removedNote = "removed users"
 
 // Identity returns the groups that a user ID had at most a second ago, or nil if it has never had

@@ -11,7 +11,7 @@ import (
 const maxOwnKeys = 10
 
 // KeyPrefix begins the names of the keys that the user has made. No other key has a slash in its
-// name. A field would not do: a node of an earlier release drops it when it adds a key.
+// name.
 func (u *User) KeyPrefix() string { return u.Name + "/" }
 
 // Made reports whether the user has made a key.

@@ -72,14 +72,14 @@ func TestSnapshots(t *testing.T) {
 	if err := unix.Setxattr(n.path("p/big"), "user.k", []byte("v"), 0); err != nil {
 		t.Fatal(err)
 	}
-	n.ok("snapshot", "create", "before")
+	n.ok("snapshot", "add", "before")
 	n.prints("echo more >> p/sub/small; rm -r p; ls .past; find . -path ./triggers -prune -o -print",
 		"before\ndeleted\n.\n")
 	for _, line := range []string{"echo x >> big", "rm big", "touch new", "chmod 600 big", "mv big other", "ln big ../../../big"} {
 		n.refuses(me, "cd .past/before/p; "+line, "Read-only file system")
 	}
 	for name, want := range map[string]string{"before": "already exists", "deleted": "already exists", "a/b": "slash"} {
-		if _, stderr, code := n.run("snapshot", "create", name); code != exitFailed || !strings.Contains(stderr, want) {
+		if _, stderr, code := n.run("snapshot", "add", name); code != exitFailed || !strings.Contains(stderr, want) {
 			t.Errorf("a snapshot named %s: exit %d, %s", name, code, stderr)
 		}
 	}
@@ -114,7 +114,7 @@ func TestSnapshots(t *testing.T) {
 	n.start()
 	n.prints("diff -r --no-dereference .past/before/p ../want", "")
 	n.ok("fsck")
-	n.ok("snapshot", "delete", "before")
+	n.ok("snapshot", "remove", "before")
 	n.ok("history", "off") // the trash has the files too
 	n.eventually("the data is freed", func() error {
 		if st := n.status(); st.Stripes != st.Dead {
@@ -130,7 +130,7 @@ func TestSnapshotsByMkdir(t *testing.T) {
 	testkit.NeedRoot(t) // only root may change .past
 	n := startNode(t)
 	n.write("p/small", "small")
-	n.ok("snapshot", "create", "before")
+	n.ok("snapshot", "add", "before")
 
 	n.prints("echo more >> p/small; mkdir .past/later; rm -r p; ls .past", "before\ndeleted\nlater\n")
 	n.prints("cat .past/later/p/small; rmdir .past/later; ls .past", "smallmore\nbefore\ndeleted\n")
@@ -186,18 +186,18 @@ func TestTrash(t *testing.T) {
 	setFlags(t, n.path("cache"), unix.STATX_ATTR_NODUMP)
 	n.prints(`rm -r home cache; cd .past/deleted; find . | sort; cat home/ada/a`,
 		".\n./home\n./home/ada\n./home/ada/a\n./home/ada/empty\n./home/ada/key\none\n")
-	n.says(exitUsage, []string{"history", "forget", n.mnt + "/"}, "--yes")
-	n.says(exitOK, []string{"history", "forget", "/home/ada/key", "--dry-run"}, "/home/ada/key\n", "would remove 1 file")
+	n.says(exitUsage, []string{"history", "remove", n.mnt + "/"}, "--yes")
+	n.says(exitOK, []string{"history", "remove", "/home/ada/key", "--dry-run"}, "/home/ada/key\n", "would remove 1 file")
 	n.prints("cat .past/deleted/home/ada/key", "secret\n")
-	if out := n.ok("history", "forget", n.path("home/ada/key")); !strings.Contains(out, "1 file ") {
+	if out := n.ok("history", "remove", n.path("home/ada/key")); !strings.Contains(out, "1 file ") {
 		t.Errorf("forget says %q", out)
 	}
 	n.prints(`find .past -name key; cp -a .past/deleted/home .; ls home/ada`, "a\nempty\n")
-	if _, stderr, code := n.run("history", "forget", "/never"); code != exitFailed || !strings.Contains(stderr, "no file") {
+	if _, stderr, code := n.run("history", "remove", "/never"); code != exitFailed || !strings.Contains(stderr, "no file") {
 		t.Errorf("forgetting what never was: exit %d, %s", code, stderr)
 	}
 	n.ok("fsck")
-	n.ok("snapshot", "create", "mine")
+	n.ok("snapshot", "add", "mine")
 	n.ok("history", "off")
 	n.eventually("only the named snapshot is left", func() error {
 		if h := n.history(); h.State != "off" || h.Named != 1 || h.Automatic != 0 || h.UndoRecords != 0 {
@@ -225,7 +225,7 @@ func TestFunctionCopiesFromThePast(t *testing.T) {
 	n := startNode(t)
 	old := randomText(2, 3<<20)
 	n.write("data", old)
-	n.ok("snapshot", "create", "s")
+	n.ok("snapshot", "add", "s")
 	n.deploy("back", `package main
 
 import "github.com/wakefs/wakefs/triggers/wake"
@@ -310,7 +310,7 @@ func TestHistoryOnReleasedData(t *testing.T) {
 				checkWithoutHistory(t, n)
 			}
 			n.ok("history", "on")
-			n.ok("snapshot", "create", "s")
+			n.ok("snapshot", "add", "s")
 			// The sparse files are too large to read.
 			const list = "cd .past/s; find . -printf '%p %y %m %U %s %T@ %n %l\\n' | sort; " +
 				"find . -type f -size -64M -print0 | sort -z | xargs -0 cksum"
@@ -329,7 +329,7 @@ func TestHistoryOnReleasedData(t *testing.T) {
 func checkWithoutHistory(t *testing.T, n *testNode) {
 	t.Helper()
 	n.refuses(0, "ls .past", "No such file")
-	if _, stderr, code := n.run("snapshot", "create", "s"); code != exitFailed || !strings.Contains(stderr, "history on") {
+	if _, stderr, code := n.run("snapshot", "add", "s"); code != exitFailed || !strings.Contains(stderr, "history on") {
 		t.Errorf("a snapshot without history: exit %d, %s", code, stderr)
 	}
 }

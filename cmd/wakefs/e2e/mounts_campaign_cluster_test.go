@@ -55,9 +55,7 @@ func startMountCampaign(t *testing.T, config mounts.Config, earlier string) *mou
 	first := c.servers[0]
 	first.spread(mounts.Remote)
 	first.allVote()
-	if config.CurrentLeaders() {
-		first.deploy("archive", mounts.Archiver)
-	}
+	first.deploy("archive", mounts.Archiver)
 	first.must(os.Mkdir(first.path(mounts.Limited), 0o755))
 	first.ok("quota", "add", "/"+mounts.Limited, fmt.Sprint(mounts.QuotaSize>>20, "MiB"))
 	return c

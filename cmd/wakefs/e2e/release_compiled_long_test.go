@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"testing"
 )
 
@@ -17,9 +16,6 @@ func TestBuildSurvivesRestarts(t *testing.T) { upgradeWithBuild(t, os.Getenv("WA
 // upgradeWithBuild lets the program old build a function and run it on three nodes. That build must
 // run before, while and after this version replaces them.
 func upgradeWithBuild(t *testing.T, old string) {
-	if !strings.Contains(produce(t, ".", old, "function", "--help"), "\n  build ") {
-		t.Skip("this release has no `function build`")
-	}
 	dir := filepath.Join(t.TempDir(), "g")
 	saveFiles(t, dir, map[string]string{"g.go": compiledGreeter("built before")})
 	produce(t, ".", old, "function", "build", dir, "--arch", runtime.GOARCH)

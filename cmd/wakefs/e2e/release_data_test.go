@@ -407,17 +407,17 @@ func (r *released) compareTriggers(t *testing.T, n *testNode) {
 		state, _, _ := strings.Cut(fmt.Sprint(f["state"]), " (")
 		f["state"] = state
 	}
-	same("the list of functions", r.Triggers.List, ask("trigger", "list"), "name", "state", "version", "on", "owner", "dead")
-	same("the dead letters", r.Triggers.Dead, ask("trigger", "dead"), "ID", "Trigger", "Event", "Attempt", "Error")
+	same("the list of functions", r.Triggers.List, ask("function", "list"), "name", "state", "version", "on", "owner", "dead")
+	same("the dead letters", r.Triggers.Dead, ask("function", "dead"), "ID", "Trigger", "Event", "Attempt", "Error")
 	same("the secrets", r.Triggers.Secrets, ask("secret", "list"), "name", "owner")
 	for name, want := range r.Triggers.History {
-		same("the history of "+name, want, ask("trigger", "history", name), "Version", "Size")
+		same("the history of "+name, want, ask("function", "history", name), "Version", "Size")
 	}
 	for name, want := range r.Triggers.Files {
 		same("the files of "+name, want, ask("function", "files", name), "path", "state", "invocation", "version", "error", "reason")
 	}
 	for name, want := range r.Triggers.Waiting {
-		now, _ := ask("trigger", "waiting", name).(map[string]any)
+		now, _ := ask("function", "waiting", name).(map[string]any)
 		same("what waits for "+name, want, now["invocations"], "ID", "Trigger", "Event", "Attempt")
 	}
 }

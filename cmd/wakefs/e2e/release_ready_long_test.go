@@ -13,10 +13,10 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestReadyDuringUpgrade saves functions with `ready` beside nodes of release 0.6.0, which cannot
-// load them. Files arrive on all nodes under leaders of both releases. Each must be archived once.
+// TestReadyDuringUpgrade saves functions with `ready` beside nodes of the previous release. Files
+// arrive on all nodes under leaders of both releases. Each must be archived once.
 func TestReadyDuringUpgrade(t *testing.T) {
-	old := buildRelease(t, beforeReady)
+	old := buildRelease(t, newestRelease)
 
 	t.Run("saved under the release", func(t *testing.T) {
 		c := startMixedCluster(t, old)
@@ -121,8 +121,7 @@ func (c mixedCluster) favor(n *testNode) {
 	n.t.Logf("%s was favored, and %s leads", n.listen(), n.leader(c...).listen())
 }
 
-// deliver writes records on all nodes. Each gets a file of its own, because release 0.6.0 can lose
-// what is appended to a file while a function removes it.
+// deliver writes records on all nodes. Each gets a file of its own.
 func (c mixedCluster) deliver(r *recordTrial) {
 	r.startWriters(5, func(rng *rand.Rand, name, record string) error {
 		return c[rng.IntN(len(c))].appendInHalves(rng, name+record, record)

@@ -7,38 +7,21 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
-	"time"
-
-	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestRollingUpgrade builds each release from the git history, runs three nodes and a mount with
-// it, and upgrades the nodes under load. A function that the release has built must keep running.
+// TestRollingUpgrade builds the previous release from the git history, runs three nodes and a mount
+// with it, and upgrades them under load. A function that the release has built must keep running.
 func TestRollingUpgrade(t *testing.T) {
-	releases := []string{
-		beforeHistory, beforeFormat5, withFormat5, withKeptLocks, beforeReady, withReady, withPasses, withOutcomes,
-	}
-	for _, release := range releases {
-		t.Run(release, func(t *testing.T) {
-			old := buildRelease(t, release)
-			upgradeUnderLoad(t, release, old)
-			t.Run("compiled", func(t *testing.T) { upgradeWithBuild(t, old) })
-		})
-	}
+	old := buildRelease(t, newestRelease)
+	upgradeUnderLoad(t, newestRelease, old)
+	t.Run("compiled", func(t *testing.T) { upgradeWithBuild(t, old) })
 }
 
-// TestGoingBackWithOffsiteCopy goes back to each release that has the newest format.
+// TestGoingBackWithOffsiteCopy lets the previous release and this version take turns on one file
+// system and its off-site copy. Each must also restore the points of the other.
 func TestGoingBackWithOffsiteCopy(t *testing.T) {
-	for _, release := range []string{withFormat5, withKeptLocks, beforeReady, withReady, withPasses, withOutcomes} {
-		t.Run(release, func(t *testing.T) { takeTurns(t, buildRelease(t, release)) })
-	}
-}
-
-// takeTurns lets the program old and this version take turns on one file system and its off-site
-// copy. Each must also restore the points of the other.
-func takeTurns(t *testing.T, old string) {
+	old := buildRelease(t, newestRelease)
 	b, n := startBucket(t), newNode(t)
 	running, other := old, os.Getenv("WAKEFS_BIN")
 	n.bin = running
@@ -62,28 +45,6 @@ func takeTurns(t *testing.T, old string) {
 		back.readBlocks(files)
 		back.stop()
 	}
-}
-
-// TestReleasedNodeCannotJoinNewFormat also checks that the attempt leaves the token usable.
-func TestReleasedNodeCannotJoinNewFormat(t *testing.T) {
-	old, at := buildRelease(t, beforeFormat5), testkit.Addr(t)
-	first, second := startNode(t, "--disks", "1", "--listen", at), newNode(t)
-	token := strings.TrimSpace(first.ok("token", "--role", "node"))
-	second.flags = []string{"--disks", "1", "--listen", testkit.Addr(t), "--join", at, "--token", token}
-	current := second.bin
-	second.bin = old
-	second.launch()
-	select {
-	case err := <-second.ended:
-		second.cmd = nil
-		if err == nil || !strings.Contains(second.log.String(), "upgrade") {
-			t.Fatalf("the released node ends with %v", err)
-		}
-	case <-time.After(timeout):
-		t.Fatal("the released node has joined")
-	}
-	second.bin = current
-	second.start()
 }
 
 // buildRelease returns the program of a release: that in WAKEFS_RELEASE_BIN_COMMIT, or a new build.

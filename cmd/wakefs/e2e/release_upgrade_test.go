@@ -12,9 +12,10 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/fs/wire"
 )
 
-// The releases that can run beside this version.
+// The releases before newestRelease, whose data must still open.
 const (
 	beforeHistory = "10a41b0"  // 0.2.0
 	beforeFormat5 = "c5384dd"  // 0.3.0
@@ -34,11 +35,10 @@ func TestUpgradeFromReleasedData(t *testing.T) {
 
 // upgradeUnderLoad starts the cluster of a release, and a mount that stores nothing, with the
 // program old, or with this version if that is empty. It then replaces the nodes one by one, while
-// programs write on all other mounts, starts history, and upgrades the format. No write may fail,
+// programs write on all other mounts, starts history, and replaces the mount. No write may fail,
 // and each file must have its function's effect once.
 func upgradeUnderLoad(t *testing.T, release, old string) {
 	releasedCluster := "testdata/released/" + release + "/cluster"
-	lacksHistory := old != "" && release == beforeHistory
 	testkit.NeedRoot(t) // the released files belong to several users
 	nodes := releasedNodes(t, releasedCluster+".tar.zst")
 	var want released
@@ -60,11 +60,14 @@ func upgradeUnderLoad(t *testing.T, release, old string) {
 	client.at, client.net = nodes[0].listen(), nodes[0].net
 	start(client)
 	client.awaitReady()
-	if line := firstLine(nodes[0].printedStatus()); lacksHistory && !strings.HasPrefix(line, "health unknown") {
-		t.Errorf("the status of a released node begins with %q", line)
+	mounts := append(slices.Clone(nodes), client)
+	if old != "" { // a mount may also be upgraded first
+		ahead := newNode(t, "--token", strings.TrimSpace(nodes[0].ok("token", "add")), "--state", t.TempDir())
+		ahead.at, ahead.net = client.at, client.net
+		ahead.start()
+		mounts = append(mounts, ahead)
 	}
 
-	mounts := append(slices.Clone(nodes), client)
 	writers := make([]*steadyWriter, len(mounts))
 	for i, n := range mounts {
 		writers[i] = &steadyWriter{n: n, prefix: fmt.Sprintf("w%d-", i)}
@@ -89,19 +92,24 @@ func upgradeUnderLoad(t *testing.T, release, old string) {
 		writers[i].start()
 		n.awaitHealthy() // as an operator would, before the next node
 		awaitWrites(-1)
-		if lacksHistory && i < len(nodes)-1 {
-			if _, stderr, code := n.run("history", "on"); code != exitFailed {
-				t.Errorf("history on beside a released node: exit %d, %s", code, stderr)
-			}
+		if old != "" && i < len(nodes)-1 {
+			n.says(exitOK, []string{"status"}, "different releases", "0.10.0", wire.ReleaseVersion)
 		}
 	}
 	nodes[0].ok("history", "on")
-	nodes[1].ok("snapshot", "create", "upgraded")
+	nodes[1].ok("snapshot", "add", "upgraded")
 	awaitWrites(-1)
-	if _, err := os.Stat(client.path(".past/upgraded")); (err != nil) != lacksHistory {
-		t.Errorf("only a mount that knows history may show the past: %v", err)
+	if _, err := os.Stat(client.path(".past/upgraded")); err != nil {
+		t.Error(err)
 	}
 	nodes[2].expectNewestFormat()
+
+	clientWriter := writers[len(nodes)]
+	clientWriter.stop()
+	client.stop()
+	client.bin = current
+	client.start()
+	clientWriter.start()
 	awaitWrites(-1)
 
 	var written []string
@@ -117,7 +125,7 @@ func upgradeUnderLoad(t *testing.T, release, old string) {
 	for _, name := range written {
 		want.Later = append(want.Later, "in/tally/"+name)
 	}
-	nodes[0].ok("trigger", "wait", "tally")
+	nodes[0].ok("function", "wait", "tally")
 	want.compareTriggers(t, nodes[0])
 	for _, n := range []*testNode{nodes[1], client} {
 		want.compareFiles(t, n)

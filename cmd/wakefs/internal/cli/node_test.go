@@ -48,9 +48,8 @@ func TestNodeListShowsCommitsOnlyIfNeeded(t *testing.T) {
 
 func TestUpgradeIsUnfinished(t *testing.T) {
 	for want, st := range map[string]admin.Status{
-		"[]":                 {Nodes: []admin.Node{{Release: "1.1.0"}}},
-		"an earlier release": {Nodes: []admin.Node{{}}},
-		"does not respond":   {Nodes: []admin.Node{{Release: "1.1.0"}, {Addr: "b:1", Unresponsive: true}}},
+		"[]":               {Nodes: []admin.Node{{Release: "1.1.0"}}},
+		"does not respond": {Nodes: []admin.Node{{Release: "1.1.0"}, {Addr: "b:1", Unresponsive: true}}},
 		"they differ": {
 			Nodes:   []admin.Node{{Release: "1.1.0"}, {Release: "1.2.0"}},
 			Remarks: []admin.Problem{{Kind: admin.RemarkMixedReleases, What: "they differ"}},

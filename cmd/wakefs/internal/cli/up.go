@@ -166,7 +166,7 @@ leaves no core dump, which would hold files and keys, unless GOTRACEBACK=crash i
 	})
 	addFlags(cmd, "History", func(f *pflag.FlagSet) {
 		f.BoolVar(&cfg.History, "history", true,
-			"start a new file system with snapshots, trash and undo; =false lets nodes of release 0.2.0 join it")
+			"start a new file system with snapshots, trash and undo")
 		f.DurationVar(&cfg.SnapshotEvery, "snapshot-every", node.DefaultSnapshotEvery,
 			"the interval between automatic snapshots; the leader's value applies")
 	})

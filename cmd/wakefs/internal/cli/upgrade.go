@@ -50,28 +50,15 @@ node of release 0.10.0 leads, this command has that node raise the format.`,
 
 // whyUnfinished returns the reasons why the nodes are not known to run one release.
 func whyUnfinished(st *admin.Status) (reasons []string) {
-	remarkOnOwnNode(st)
 	for _, remark := range st.Remarks {
 		if remark.Kind == admin.RemarkMixedReleases {
 			reasons = append(reasons, remark.String())
 		}
 	}
 	for i := range st.Nodes {
-		if n := &st.Nodes[i]; n.Unresponsive && n.Addr != "" {
+		if n := &st.Nodes[i]; n.Unresponsive && n.Addr != "" && n.Release == "" {
 			reasons = append(reasons, "node "+displayName(n, st.Nodes)+" does not respond, so its release is unknown")
 		}
 	}
 	return reasons
-}
-
-// ownNodeIsEarlier is the remark on a node that is too old to name any releases.
-var ownNodeIsEarlier = admin.Problem{
-	Kind: admin.RemarkMixedReleases, What: "this node runs an earlier release than this command", Advice: "restart it with this one",
-}
-
-// remarkOnOwnNode adds ownNodeIsEarlier to the status of such a node.
-func remarkOnOwnNode(st *admin.Status) {
-	if len(admin.Releases(st.Nodes)) == 0 {
-		st.Remarks = append(st.Remarks, ownNodeIsEarlier)
-	}
 }

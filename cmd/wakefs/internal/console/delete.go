@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -69,10 +68,10 @@ func (r *request) trashAdvice() (text string, keeps bool) {
 	return trashKeeps(st.History), true
 }
 
-// trashKeeps says how long the trash keeps files. A leader of an earlier release has no setting.
+// trashKeeps says how long the trash keeps files.
 func trashKeeps(h *admin.HistoryState) string {
 	const hour, day = 60 * 60, 24 * 60 * 60
-	seconds := uint64(cmp.Or(h.KeepTrash, 7*day))
+	seconds := uint64(h.KeepTrash)
 	age := count(seconds/hour, "hour")
 	if seconds%day == 0 {
 		age = count(seconds/day, "day")

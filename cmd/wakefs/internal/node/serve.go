@@ -18,7 +18,7 @@ import (
 func (n *Node) newServer() *wire.Server {
 	n.wire = wire.NewServer(wire.ServerOptions{
 		Log: n.log.With("part", "wire"), SessionKey: n.trust.SessionKey(), BulkMemory: int(n.cfg.sizes().bulk),
-		Foreground: &n.metrics.Users,
+		Foreground: &n.metrics.Users, Dial: n.peers.Options().Dial,
 	})
 	n.served.Node, n.served.AdmitMount = n.meta, n.admitMount
 	n.wire.ServeMeta(&n.served)

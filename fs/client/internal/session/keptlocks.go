@@ -88,7 +88,6 @@ func (r *lockRecords) inherit() (all []fs.Lock, err error) {
 		l := decodeOwner(&d)
 		r.byOwner[l] = cell
 		l.Again = true
-		l.Acknowledges = true
 		for len(d.B) > 0 {
 			l.Type, l.Start, l.End, l.PID = fs.LockType(d.Uint()), d.Int(), d.Int(), d.Uint32()
 			all = append(all, l)

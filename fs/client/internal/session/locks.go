@@ -36,7 +36,6 @@ type heldLocks struct {
 // Lock implements fs.Meta.
 func (r *reconnecting) Lock(ctx context.Context, want fs.Lock) error {
 	h := &r.locks
-	want.Acknowledges = true
 	if want.Type == fs.LockClosing {
 		_, err := r.request(ctx, want)
 		return err

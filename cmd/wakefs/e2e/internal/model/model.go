@@ -14,9 +14,6 @@
 //
 // Each step has a line of shell that does the same, so that a failure can be pasted.
 // testdata/shell.sh defines the commands in these lines.
-//
-// The model uses the names that commands had in release 0.3.0, so that it also runs against that
-// release, where its judges find faults. Leave out the steps "confined" and "people" there.
 package model
 
 import (

@@ -70,7 +70,7 @@ func (a *Agent) Prepare(None, *None) error {
 // Open prepares the workers.
 func (a *Agent) Open(None, *None) error {
 	for _, load := range workloads() {
-		if load.start == nil || load.in != a.program || !load.runs(a.config, a.mount) {
+		if load.start == nil || load.in != a.program || !load.runsOn(a.config, a.mount) {
 			continue
 		}
 		w := newWorker(a, load)

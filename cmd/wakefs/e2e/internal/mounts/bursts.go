@@ -10,7 +10,7 @@ import (
 // lately. So this counter is raised in bursts, through one descriptor. The bursts of the mounts
 // meet by chance, and at each fault.
 var burstCounter = workload{
-	name: "bursts", runs: always, pace: burstPause, holds: true, judge: judgeCounters, excuses: lostLock,
+	name: "bursts", pace: burstPause, holds: true, judge: judgeCounters, excuses: lostLock,
 	in: counterProgram, start: startBursts,
 }
 
@@ -27,7 +27,7 @@ func startBursts(w *worker) (step, error) {
 		if w.steps%burstSteps == 0 {
 			w.load.pace = burstPause
 		}
-		r.File = w.config.contended("counters/bursts", w.mount)
+		r.File = "counters/bursts"
 		if f == nil {
 			if f, err = os.OpenFile(w.path(r.File), os.O_RDWR, 0); err != nil {
 				return err

@@ -11,7 +11,7 @@ import (
 
 // bystander locks and writes a file that no other mount uses.
 var bystander = workload{
-	name: "bystander", runs: always, pace: 3 * time.Second, start: startBystander, judge: judgeBystanders,
+	name: "bystander", pace: 3 * time.Second, start: startBystander, judge: judgeBystanders,
 }
 
 func startBystander(w *worker) (step, error) {

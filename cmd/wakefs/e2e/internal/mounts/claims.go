@@ -22,7 +22,7 @@ func takesFile(way string) bool { return way == "rename" || way == "unlink" }
 func claimWorkloads() []workload {
 	var loads []workload
 	for _, way := range claimWays {
-		loads = append(loads, workload{name: way, runs: oneCurrent, judge: judgeClaims})
+		loads = append(loads, workload{name: way, judge: judgeClaims})
 	}
 	return loads
 }
@@ -58,9 +58,6 @@ func (a *Agent) offerClaims(fault int) error {
 // claimEach tries to claim a job in each way, in an order that depends on the fault. If it creates
 // a file, it returns that open, because a close would commit the claims.
 func (a *Agent) claimEach(fault, job int) (created *os.File) {
-	if !oneCurrent(a.config, a.mount) {
-		return nil
-	}
 	for i := range claimWays {
 		way := claimWays[(fault+i)%len(claimWays)]
 		a.perform(way, fault, func(r *record) (err error) {

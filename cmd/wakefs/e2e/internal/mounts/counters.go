@@ -27,7 +27,7 @@ var (
 	fcntlCounter = counter("fcntl", lockFirstLine)
 	// lockProbe asks whether the lock of fcntlCounter is free.
 	lockProbe = workload{
-		name: "F_GETLK", runs: currentNodes, pace: 2 * time.Second, judge: judgeProbes, excuses: lostLock,
+		name: "F_GETLK", pace: 2 * time.Second, judge: judgeProbes, excuses: lostLock,
 		start: func(w *worker) (step, error) { return w.probe, nil },
 	}
 )
@@ -47,7 +47,7 @@ func lockFirstLine(f *os.File, lock bool) error {
 
 func counter(name string, set locker) workload {
 	return workload{
-		name: name, runs: always, pace: 4 * time.Second, holds: true, judge: judgeCounters, excuses: lostLock,
+		name: name, pace: 4 * time.Second, holds: true, judge: judgeCounters, excuses: lostLock,
 		in: counterProgram,
 		start: func(w *worker) (step, error) {
 			return func(r *record) error { return w.count(r, set) }, nil
@@ -55,28 +55,17 @@ func counter(name string, set locker) workload {
 	}
 }
 
-// contended returns the name of a file for whose locks the mounts compete. A leader of release
-// 0.4.0 gives locks away, so where one can be elected each mount has a file of its own.
-func (c *Config) contended(file string, mount int) string {
-	if c.CurrentLeaders() {
-		return file
-	}
-	return fmt.Sprint(file, mount)
-}
-
 func (a *Agent) createCounters() error {
-	for mount := range Count {
-		for _, file := range []string{"counters/flock", "counters/fcntl", "counters/bursts"} {
-			if err := os.WriteFile(a.path(a.config.contended(file, mount)), countLine(0), 0o644); err != nil {
-				return err
-			}
+	for _, file := range []string{"counters/flock", "counters/fcntl", "counters/bursts"} {
+		if err := os.WriteFile(a.path(file), countLine(0), 0o644); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
 func (w *worker) count(r *record, set locker) error {
-	r.File = w.config.contended("counters/"+w.load.name, w.mount)
+	r.File = "counters/" + w.load.name
 	f, err := os.OpenFile(w.path(r.File), os.O_RDWR, 0)
 	if err != nil {
 		return err

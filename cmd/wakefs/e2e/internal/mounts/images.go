@@ -24,10 +24,10 @@ const (
 
 var (
 	imageWriter = workload{
-		name: overwrites, runs: bothCurrent, pace: 3 * time.Second, start: startImageWriter, judge: judgeImages,
+		name: overwrites, pace: 3 * time.Second, start: startImageWriter, judge: judgeImages,
 	}
 	imageReader = workload{
-		name: "read in place", runs: bothCurrent, pace: 2 * time.Second, follows: true,
+		name: "read in place", pace: 2 * time.Second, follows: true,
 		start: startImageReader, judge: judgeImageReaders,
 	}
 )

@@ -60,7 +60,7 @@ func Judge(c *Config, outages []Outage) ([]Verdict, error) {
 
 func (c *Config) runsAnywhere(load workload) bool {
 	for mount := range Count {
-		if load.runs(c, mount) {
+		if load.runsOn(c, mount) {
 			return true
 		}
 	}

@@ -21,7 +21,7 @@ func (a *Agent) createLogs() error {
 
 // appender keeps its log open, and seldom syncs it. On a mount with a keeper, each write that has
 // returned counts as acknowledged.
-var appender = workload{name: "append", runs: always, pace: 2 * time.Second, start: startAppender, judge: judgeAppends}
+var appender = workload{name: "append", pace: 2 * time.Second, start: startAppender, judge: judgeAppends}
 
 func startAppender(w *worker) (step, error) {
 	log := &openFile{path: w.path(logFile(w.mount)), flags: os.O_WRONLY | os.O_APPEND}
@@ -71,13 +71,12 @@ func judgeAppends(t *trial, records []record) {
 // follower reads a log as tail -f does.
 func follower(log int) workload {
 	return workload{
-		name: fmt.Sprint("follow ", log), runs: currentMount, pace: 2 * time.Second, follows: true, judge: judgeFollowers,
+		name: fmt.Sprint("follow ", log), pace: 2 * time.Second, follows: true, judge: judgeFollowers,
 		start: func(w *worker) (step, error) { return startFollower(w, logFile(log)) },
 	}
 }
 
-// startFollower opens the log while it is empty. Now and then the follower opens it again, unless a
-// leader of release 0.4.0 can be elected, which does not know that the file is a log.
+// startFollower opens the log while it is empty. Now and then the follower opens it again.
 func startFollower(w *worker, file string) (step, error) {
 	log := &openFile{path: w.path(file)}
 	buffer := make([]byte, 16<<10)
@@ -85,7 +84,7 @@ func startFollower(w *worker, file string) (step, error) {
 	read := func(r *record) error {
 		r.File = file
 		r.Offset = offset
-		if r.Step%10 == 9 && w.config.CurrentLeaders() {
+		if r.Step%10 == 9 {
 			if err := log.close(); err != nil {
 				return err
 			}

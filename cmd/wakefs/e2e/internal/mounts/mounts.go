@@ -45,7 +45,7 @@ const minSilence = 25 * time.Second
 type Config struct {
 	Dir      string // on the local disk, for the records and the final files
 	Mounts   [Count]string
-	Earlier  [Count]bool // which mounts run release 0.4.0
+	Earlier  [Count]bool // which mounts run the previous release
 	Postgres []string    // the psql command for a server on the first mount, if there is one
 	Seed     uint64
 	Patience time.Duration // how long an agent waits for its workers
@@ -60,21 +60,10 @@ func (c *Config) Final(elem ...string) string {
 	return filepath.Join(c.Dir, "final", filepath.Join(elem...))
 }
 
-// CurrentLeaders reports whether every node that can lead runs the current release.
-func (c *Config) CurrentLeaders() bool { return !slices.Contains(c.Earlier[:Remote], true) }
-
-// These conditions say on which mounts a workload's promise holds.
-
-func always(*Config, int) bool               { return true }
-func currentMount(c *Config, mount int) bool { return !c.Earlier[mount] }
-func currentNodes(c *Config, _ int) bool     { return c.CurrentLeaders() }
-func bothCurrent(c *Config, mount int) bool  { return !c.Earlier[mount] && c.CurrentLeaders() }
-func oneCurrent(c *Config, mount int) bool   { return !c.Earlier[mount] || c.CurrentLeaders() }
-
 // A workload is a kind of program, and the promise that wakefs makes to it.
 type workload struct {
 	name string
-	runs func(c *Config, mount int) bool
+	runs func(c *Config, mount int) bool // nil for all mounts
 	in   program
 
 	// start prepares a worker. It is nil if the workload acts only when the agent is called.
@@ -88,6 +77,8 @@ type workload struct {
 	// excuses reports whether an operation was allowed to fail. If it is nil, none is.
 	excuses func(*trial, record) bool
 }
+
+func (w *workload) runsOn(c *Config, mount int) bool { return w.runs == nil || w.runs(c, mount) }
 
 // A step makes one operation, and adds to its record what the judge needs.
 type step func(*record) error

@@ -22,12 +22,12 @@ const (
 // quota refuses. It moves a lot of data, so it is done only once.
 var quota = workload{
 	name: "beside a full quota",
-	runs: func(c *Config, mount int) bool { return mount == Remote && currentMount(c, mount) },
+	runs: func(_ *Config, mount int) bool { return mount == Remote },
 }
 
 // OverrunQuota runs the workload quota.
 func (a *Agent) OverrunQuota(None, *None) error {
-	if !quota.runs(a.config, a.mount) {
+	if !quota.runsOn(a.config, a.mount) {
 		return nil
 	}
 	here := a.config.Mounts[a.mount]

@@ -35,7 +35,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 // scanner writes a first page and closes the file. It opens it again at once, and adds pages for
 // longer than Archiver waits.
 var scanner = workload{
-	name: "settle", runs: bothCurrent, pace: 5 * time.Second, holds: true, judge: judgeScans,
+	name: "settle", pace: 5 * time.Second, holds: true, judge: judgeScans,
 	start: func(w *worker) (step, error) { return w.scan, nil },
 }
 

@@ -4,7 +4,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,18 +15,18 @@ var (
 	// sqliteJournal has one database with a rollback journal for all mounts, which use
 	// different modes of it.
 	sqliteJournal = workload{
-		name: "SQLite", runs: always, pace: 6 * time.Second, holds: true, judge: judgeSQLite, excuses: lostDatabase,
+		name: "SQLite", pace: 6 * time.Second, holds: true, judge: judgeSQLite, excuses: lostDatabase,
 		in: databaseProgram,
 		start: func(w *worker) (step, error) {
 			modes := []string{"delete", "truncate", "persist"}
 			mode := modes[(w.config.Seed+uint64(w.mount))%uint64(len(modes))]
-			return startSQLite(w, w.config.contended("sqlite/shared", w.mount), mode), nil
+			return startSQLite(w, "sqlite/shared", mode), nil
 		},
 	}
 	// sqliteWAL has a database for each mount, as that mode requires. No other mount asks for its
 	// locks, so they must outlast every fault.
 	sqliteWAL = workload{
-		name: "SQLite WAL", runs: always, pace: 6 * time.Second, holds: true, judge: judgeSQLite,
+		name: "SQLite WAL", pace: 6 * time.Second, holds: true, judge: judgeSQLite,
 		start: func(w *worker) (step, error) {
 			return startSQLite(w, fmt.Sprint("sqlite/wal", w.mount), "wal"), nil
 		},
@@ -90,16 +89,13 @@ func (w *worker) insert(r *record, tx *sql.Tx) error {
 	return tx.Commit()
 }
 
-// lostDatabase excuses I/O errors on a mount that can have lost its locks. One of release 0.4.0 may
-// also delete the journal of another mount's transaction.
+// lostDatabase excuses I/O errors on a mount that can have lost its locks.
 func lostDatabase(t *trial, r record) bool {
 	// SQLite reports EIO from a read as corruption (unixRead). judgeSQLite would find a real one.
 	readFailed := strings.Contains(r.Error, "database disk image is malformed")
 	journalRefused := strings.Contains(r.Error, "unable to open database file")
 	ioError := strings.Contains(r.Error, "disk I/O error") || readFailed || journalRefused
-	journalGone := strings.Contains(r.Error, fmt.Sprintf("(%d)", sqlite3.SQLITE_IOERR_DELETE_NOENT))
-	byEarlierMount := journalGone && slices.Contains(t.Earlier[:], true)
-	affected := (t.struck(r) || byEarlierMount) && t.afterLongSilence(r)
+	affected := t.struck(r) && t.afterLongSilence(r)
 	return ioError && (affected || t.starved(r))
 }
 

@@ -13,7 +13,7 @@ import (
 
 // temporary always has three files open that have no name. Two last for the whole campaign, and
 // one of them is open only for reading. The third is replaced in each step.
-var temporary = workload{name: "temporary files", runs: bothCurrent, pace: 10 * time.Second, start: startTemporary}
+var temporary = workload{name: "temporary files", pace: 10 * time.Second, start: startTemporary}
 
 func startTemporary(w *worker) (step, error) {
 	path := w.path(fmt.Sprint("tmp/", w.mount))

@@ -218,7 +218,6 @@ func (s *Server) calls() map[string]call {
 	serveOnLeader(r, awaitSavesCall, s.triggers.awaitSaves)
 	serveOnLeader(r, grantsChangedCall, s.triggers.grantsChanged)
 
-	r.calls[string(admin.ListNodes)] = s.reporter.withReleases(r.calls[string(admin.ListNodes)])
 	serveOnLeader(r, admin.PollWatch, s.watch.watch)
 	r.calls[string(admin.PollWatch)] = s.watch.withMountPoint(r.calls[string(admin.PollWatch)])
 	s.watch.addHoldRoutes(r)

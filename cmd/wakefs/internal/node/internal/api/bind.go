@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/activity"
@@ -107,7 +106,7 @@ func (s *Server) Bind(p Parts) {
 		data: p.Data, meta: p.Meta, peers: p.Peers, scrubber: p.Scrubber, running: p.Functions.Running,
 		rights: p.Functions.RightsChanges, offsite: p.Offsite, disks: p.Servers.Local, copier: p.Disks.Copier,
 		local: newLocalProbe(&p), writes: p.Files.Stripes().Waits(), stopWaits: p.StopWaits,
-		release: p.Version, clock: p.Clock, formerReleases: new(sync.Map),
+		release: p.Version, clock: p.Clock,
 		http: func() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(p.Functions.HTTPPolicy()))) },
 	}
 	s.offsite = offsiteHandlers{service: p.Offsite, leads: p.Meta.Leads}

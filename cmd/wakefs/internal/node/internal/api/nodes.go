@@ -34,7 +34,6 @@ type nodeHandlers struct {
 
 func (h *nodeHandlers) nodeList(ctx context.Context, _ struct{}) ([]admin.Node, error) {
 	reports := h.reporter.collect(ctx)
-	h.reporter.addFormerReleases(ctx, reports)
 	list, err := h.nodes(ctx)
 	addReports(list, reports)
 	return list, err

@@ -38,8 +38,8 @@ func TestStalledNamesTheDiskToAdd(t *testing.T) {
 	}
 }
 
-// TestProtectNeedsTheUpgrade checks that the setting is stored only if no older release can lead.
-func TestProtectNeedsTheUpgrade(t *testing.T) {
+// TestProtectStoresValidSettings also checks that a request keeps what it does not name.
+func TestProtectStoresValidSettings(t *testing.T) {
 	ctx := context.Background()
 	n, err := meta.Memory(meta.Options{})
 	if err != nil {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/stall"
+	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers/deploy"
 )
@@ -23,7 +25,7 @@ import (
 // leader.
 const reportCall = "node.report"
 
-// A report is what a node says about itself. That of a node of release 0.2.0 is empty.
+// A report is what a node says about itself.
 type report struct {
 	ID          string         `json:"id,omitempty"`
 	Starting    bool           `json:"starting,omitempty"`
@@ -33,9 +35,8 @@ type report struct {
 	ReplicaErr  string         `json:"replica_error,omitempty"`
 	Violations  uint64         `json:"violations,omitempty"`
 	Running     int            `json:"running,omitempty"`
-	// Release is empty from a node of release 0.9.0 or earlier; see addFormerReleases.
-	Release string `json:"release,omitempty"`
-	// Clock is its time in ns since the Unix epoch, or 0 from those releases.
+	Release     string         `json:"release,omitempty"`
+	// Clock is its time in ns since the Unix epoch.
 	Clock int64 `json:"clock_ns,omitempty"`
 	// Unchecked lists its disks whose shards it has not seen since it last opened them.
 	Unchecked []fs.ServerID `json:"unchecked,omitempty"`
@@ -51,11 +52,10 @@ type report struct {
 	Mistaken string `json:"mistaken,omitempty"`
 	// AllowedHTTP is a checksum of its HTTP allowlist, whose URLs may be secrets.
 	AllowedHTTP string `json:"allowed_http,omitempty"`
-	// KnowsHistory is false for a release that must not serve a file system that keeps history.
-	KnowsHistory bool `json:"knows_history,omitempty"`
-	// KnowsRetention is false for a release that keeps history for fixed times.
-	KnowsRetention bool `json:"knows_retention,omitempty"`
-	// KnowsFolderTokens is false for a release that refuses the tokens for one folder.
+	// A leader of release 0.10.0 refuses history, its retention and tokens for one folder unless all
+	// nodes send these three.
+	KnowsHistory      bool `json:"knows_history,omitempty"`
+	KnowsRetention    bool `json:"knows_retention,omitempty"`
 	KnowsFolderTokens bool `json:"knows_folder_tokens,omitempty"`
 	// Format is the format in which it serves the metadata when it leads.
 	Format *admin.Format `json:"format,omitempty"`
@@ -70,9 +70,8 @@ type report struct {
 	// Silent lists the members that do not respond to it. Only the leader sends it.
 	Silent []string `json:"silent,omitempty"`
 	// SlowVoters lists the IDs of the nodes whose metadata disks are slow. Only the leader sends it.
-	SlowVoters []string `json:"slow_voters,omitempty"`
-	// Traffic is nil if its release does not count that.
-	Traffic *admin.Traffic `json:"traffic,omitempty"`
+	SlowVoters []string       `json:"slow_voters,omitempty"`
+	Traffic    *admin.Traffic `json:"traffic,omitempty"`
 	// Stall says what its writes wait for, if they do not advance.
 	Stall stall.Stall `json:"stall,omitzero"`
 	// StopWaits says what its stop waits for, if it is stopping.
@@ -81,6 +80,9 @@ type report struct {
 	Local diagnosis.Local `json:"local,omitzero"`
 
 	offset *time.Duration // of Clock from this node's clock, when the report arrived
+	// refusal stands for the report of a node whose release does not work with this one. Such a
+	// node does not serve, like one that is Starting.
+	refusal *wire.ReleaseError
 }
 
 // Copier describes the copies of the metadata on this node's data disks.
@@ -107,8 +109,6 @@ type reporter struct {
 	http      func() string // see report.AllowedHTTP
 	release   string
 	clock     func() int64
-
-	formerReleases *sync.Map // formerRelease by node ID
 }
 
 func (h *reporter) own() report {
@@ -198,9 +198,10 @@ func (h *reporter) collect(ctx context.Context) map[string]*report {
 		}
 		calls.Go(func() {
 			r, err := peers.Call[*report](ctx, h.peers, o.Addr, reportCall, nil)
+			refusal, isRefused := errors.AsType[*wire.ReleaseError](err)
 			switch {
-			case fs.KindOf(err) == fs.KindUnsupported:
-				r = &report{}
+			case isRefused:
+				r = &report{Starting: true, refusal: refusal}
 			case err != nil, r != nil && r.ID != "" && r.ID != o.ID: // another node has its address
 				r = nil
 			case r != nil && r.Clock != 0:
@@ -250,6 +251,9 @@ func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node 
 		}
 		row.Replica = string(r.Replica)
 		row.Release = r.Release
+		if r.refusal != nil {
+			row.Unresponsive, row.State, row.Release = true, admin.NodeAway, listedRelease(r.refusal.Node)
+		}
 		row.SlowMetadata = slices.Contains(slowVoters, row.ID)
 		switch {
 		case row.State != admin.NodeOK && row.State != admin.NodeFull:
@@ -262,8 +266,16 @@ func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node 
 			Node: *row, Starting: r.Starting, Data: r.Data, DataDeleted: r.DataDeleted, ReplicaErr: r.ReplicaErr,
 			Violations: r.Violations, Mistaken: r.Mistaken, Copies: r.Copies, CopyFailed: r.CopyFailed,
 			Behind: r.Behind, Unwritable: r.Unwritable, AllowedHTTP: r.AllowedHTTP, Local: r.Local,
-			Stall: r.Stall, StopWaits: r.StopWaits, Clock: r.offset,
+			Stall: r.Stall, StopWaits: r.StopWaits, Clock: r.offset, Refusal: r.refusal,
 		}
 	}
 	return nodes
+}
+
+// listedRelease returns the admin.Node.Release of a node that is refused.
+func listedRelease(r wire.Release) string {
+	if r <= wire.EarlierReleases {
+		return admin.EarlierRelease
+	}
+	return r.String()
 }

@@ -64,7 +64,6 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	collected := make(chan map[string]*report, 1)
 	go func() {
 		reports := h.reporter.collect(ctx)
-		h.reporter.addFormerReleases(ctx, reports)
 		collected <- reports
 	}()
 	m, err := within(ctx, statusLeaderWait, h.session.Status)
