@@ -234,7 +234,7 @@ func (d *Deployer) Check(ctx context.Context, prog *script.Program) (refused, er
 		return nil, err
 	}
 	if out.Failed() {
-		return errors.New(out.Reason + run.BudgetAdvice(out.Reason, prog.Spec, nil)), nil
+		return errors.New(out.Reason + run.BudgetAdvice(out.Budget, prog.Spec, nil)), nil
 	}
 	return nil, nil
 }

@@ -146,8 +146,8 @@ func TestWhichFailuresWaitForServer(t *testing.T) {
 		"attempts":  {noLuck, "//wake:attempts 5", 5},
 		"retry":     {noLuck, "//wake:retry 2", 2},
 		"permanent": {worker.Outcome{Result: worker.Failed, Reason: "never", Permanent: true}, "", 1},
-		"cpu":       {worker.Outcome{Result: worker.Exceeded, Reason: "cpu budget of 10s exceeded"}, "", 5},
-		"wall":      {worker.Outcome{Result: worker.Exceeded, Reason: "wall budget of 1m exceeded"}, "", 0},
+		"cpu":       {worker.Outcome{Result: worker.Exceeded, Budget: worker.CPU, Reason: "cpu budget of 10s exceeded"}, "", 5},
+		"wall":      {worker.Outcome{Result: worker.Exceeded, Budget: worker.Wall, Reason: "wall budget of 1m exceeded"}, "", 0},
 		"panic":     {worker.Outcome{Result: worker.Panicked, Reason: "nil pointer"}, "", 0},
 		"asks":      {worker.Outcome{Result: worker.Failed, Reason: "later", RetryAfter: time.Hour}, "//wake:attempts 1", 0},
 	} {

@@ -1,11 +1,13 @@
 package run
 
 import (
+	"encoding/json"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 // The advice for each budget is a directive that a script can have, and that raises it.
@@ -22,8 +24,8 @@ func TestBudgetAdvice(t *testing.T) {
 		"memory=128MiB": "memory=512MiB", "memory=900GiB": "memory=1024GiB", "read=0": "read=1MiB", "read=1GB": "read=4GiB",
 		"write=1GiB": "write=4GiB", "ops=100000": "ops=1000000", "scratch=100MiB": "scratch=400MiB",
 	} {
-		name, value, _ := strings.Cut(had, "=")
-		advice := BudgetAdvice(name+" budget of "+value+" exceeded", parse("//wake:budget "+had), nil)
+		name, _, _ := strings.Cut(had, "=")
+		advice := BudgetAdvice(worker.Resource(name), parse("//wake:budget "+had), nil)
 		directive := suggested.FindString(advice)
 		if directive != "//wake:budget "+want || !strings.Contains(advice, "usual cause: ") {
 			t.Errorf("%s: %s", had, advice)
@@ -31,7 +33,7 @@ func TestBudgetAdvice(t *testing.T) {
 		parse(directive)
 	}
 
-	const cpu = "cpu budget of 10s exceeded"
+	const cpu = worker.CPU
 	if advice := BudgetAdvice(cpu, &script.Spec{Budget: script.DefaultBudget()}, nil); !strings.Contains(advice, "interpreted") {
 		t.Errorf("without programs: %s", advice)
 	}
@@ -41,9 +43,42 @@ func TestBudgetAdvice(t *testing.T) {
 	if advice := BudgetAdvice(cpu, parse("//wake:budget cpu=24h"), nil); suggested.MatchString(advice) {
 		t.Errorf("at the maximum: %s", advice)
 	}
-	if advice := BudgetAdvice("the travel budget of May is missing", parse(""), nil); advice != "" {
+	if advice := BudgetAdvice("", parse(""), nil); advice != "" {
 		t.Errorf("another error: %s", advice)
 	}
+}
+
+// A function's own error may read like that of a budget, on this node and on another.
+func TestErrorTextIsNoBudget(t *testing.T) {
+	const text = "read budget of 3 books exceeded"
+	spec := &script.Spec{Budget: script.DefaultBudget()}
+	for budget, result := range map[worker.Resource]worker.Result{"": worker.Failed, worker.Read: worker.Exceeded} {
+		here := classify(&facts{spec: spec, outcome: worker.Outcome{Result: result, Budget: budget, Reason: text}})
+		var sent Response
+		sent.setEnd(here)
+		encoded, err := json.Marshal(&sent)
+		must(t, err)
+
+		for _, end := range []CallEnd{here, endOf(t, encoded)} {
+			ExplainBudget(end.Err, spec, nil)
+			if isAdvised := end.Err.Error() != text; isAdvised != (budget != "") {
+				t.Errorf("%v: %v", result, end.Err)
+			}
+		}
+	}
+}
+
+func TestBudgetFromPreviousRelease(t *testing.T) {
+	end := endOf(t, []byte(`{"result": "failed", "error": "cpu budget of 10s exceeded"}`))
+	if end.Failure.Budget != worker.CPU {
+		t.Errorf("got %+v", end.Failure)
+	}
+}
+
+func endOf(t *testing.T, response []byte) CallEnd {
+	var a Response
+	must(t, json.Unmarshal(response, &a))
+	return a.End()
 }
 
 func must(t *testing.T, err error) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/wakefs/wakefs/triggers/run/egress"
 	"github.com/wakefs/wakefs/triggers/run/gate"
+	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 // An EndKind says how one run of a call has ended.
@@ -50,13 +51,14 @@ func unfit(err error) CallEnd {
 // FunctionError is a failure of the function itself.
 type FunctionError struct {
 	Msg        string
-	Permanent  bool           // no retry can succeed
-	Unfit      bool           // see worker.Outcome
-	RetryAfter time.Duration  // if not 0, it asked to be called again after this, using no attempt
-	Outage     *egress.Outage // a server that was unavailable, or nil
-	Obstacle   *gate.Obstacle // a file that it was kept from, or nil
-	conflicted bool           // something that the call read has changed since
-	Locked     string         // the path of a file that is in use on a mount, or ""
+	Budget     worker.Resource // the one that it has exceeded, or ""
+	Permanent  bool            // no retry can succeed
+	Unfit      bool            // see worker.Outcome
+	RetryAfter time.Duration   // if not 0, it asked to be called again after this, using no attempt
+	Outage     *egress.Outage  // a server that was unavailable, or nil
+	Obstacle   *gate.Obstacle  // a file that it was kept from, or nil
+	conflicted bool            // something that the call read has changed since
+	Locked     string          // the path of a file that is in use on a mount, or ""
 }
 
 func (e *FunctionError) Error() string {

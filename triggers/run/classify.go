@@ -92,6 +92,7 @@ func (f *facts) verdict() worker.Outcome {
 	out := f.outcome
 	fail := func(permanent bool, reason string) {
 		out.Result, out.Permanent, out.RetryAfter, out.Reason = worker.Failed, permanent, 0, reason
+		out.Budget = ""
 	}
 
 	switch {
@@ -117,12 +118,13 @@ func (f *facts) endOfFailure(out *worker.Outcome) CallEnd {
 	}
 
 	failure := &FunctionError{
-		Msg: out.Reason + f.advice, Permanent: out.Permanent, Unfit: out.Unfit, RetryAfter: out.RetryAfter,
+		Msg: out.Reason + f.advice, Budget: out.Budget,
+		Permanent: out.Permanent, Unfit: out.Unfit, RetryAfter: out.RetryAfter,
 	}
 
 	// No server and no writer makes a function exceed a budget other than wall, or crashes its worker.
 	sawError := out.Result == worker.Failed || out.Result == worker.Panicked
-	if sawError || out.Result == worker.Exceeded && exceededBudget(out.Reason) == "wall" {
+	if sawError || out.Budget == worker.Wall {
 		failure.Outage = f.outage
 	}
 	// A listed file can be gone when it is opened. But a server needs time, whatever has changed.

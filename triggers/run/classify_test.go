@@ -22,8 +22,8 @@ var (
 	succeeded = worker.Outcome{Result: worker.Succeeded}
 	failed    = worker.Outcome{Result: worker.Failed, Reason: "boom"}
 	postponed = worker.Outcome{Result: worker.Failed, Reason: "early", RetryAfter: time.Hour}
-	tooSlow   = worker.Outcome{Result: worker.Exceeded, Reason: "wall budget of 1s exceeded"}
-	tooLarge  = worker.Outcome{Result: worker.Exceeded, Reason: "memory budget of 1MiB exceeded"}
+	tooSlow   = worker.Outcome{Result: worker.Exceeded, Budget: worker.Wall, Reason: "wall budget of 1s exceeded"}
+	tooLarge  = worker.Outcome{Result: worker.Exceeded, Budget: worker.Memory, Reason: "memory budget of 1MiB exceeded"}
 
 	errLost    = errors.New("lost")
 	openFile   = &gate.Obstacle{Path: "/in/a", Ino: 7}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -102,13 +103,14 @@ type Response struct {
 	Entry  funcapi.Entry `json:"entry"` // the attempt's usage, output and effects
 
 	// With wasFailure, the fields of the FunctionError:
-	Permanent  bool           `json:"permanent,omitempty"`
-	Unfit      bool           `json:"unfit,omitempty"`
-	RetryAfter time.Duration  `json:"retry_after_ns,omitempty"`
-	Outage     *egress.Outage `json:"outage,omitempty"`
-	Obstacle   *gate.Obstacle `json:"obstacle,omitempty"`
-	Conflicted bool           `json:"conflicted,omitempty"`
-	Locked     string         `json:"locked,omitempty"`
+	Budget     *worker.Resource `json:"budget,omitempty"` // nil only from release 0.10.0
+	Permanent  bool             `json:"permanent,omitempty"`
+	Unfit      bool             `json:"unfit,omitempty"`
+	RetryAfter time.Duration    `json:"retry_after_ns,omitempty"`
+	Outage     *egress.Outage   `json:"outage,omitempty"`
+	Obstacle   *gate.Obstacle   `json:"obstacle,omitempty"`
+	Conflicted bool             `json:"conflicted,omitempty"`
+	Locked     string           `json:"locked,omitempty"`
 
 	Running []progress `json:"running,omitempty"`
 
@@ -128,6 +130,7 @@ func (a *Response) setEnd(end CallEnd) {
 		a.Result = wasDone
 	case f != nil:
 		a.Result, a.Error = wasFailure, f.Msg
+		a.Budget = &f.Budget
 		a.Permanent, a.Unfit, a.Conflicted = f.Permanent, f.Unfit, f.conflicted
 		a.RetryAfter, a.Outage, a.Obstacle, a.Locked = f.RetryAfter, f.Outage, f.Obstacle, f.Locked
 	case end.Kind == EndConflict && !fs.Undecided(end.Err): // also a failure that is blamed on one
@@ -149,7 +152,7 @@ func (a *Response) End() CallEnd {
 		return CallEnd{Kind: EndDone}
 	case wasFailure:
 		return Failed(&FunctionError{
-			Msg: a.Error, Permanent: a.Permanent, Unfit: a.Unfit, conflicted: a.Conflicted,
+			Msg: a.Error, Budget: a.exceededBudget(), Permanent: a.Permanent, Unfit: a.Unfit, conflicted: a.Conflicted,
 			RetryAfter: a.RetryAfter, Outage: a.Outage, Obstacle: a.Obstacle, Locked: a.Locked,
 		})
 	case wasRefused:
@@ -158,6 +161,18 @@ func (a *Response) End() CallEnd {
 		return unfit(errors.New(a.Error))
 	}
 	return Failover(errors.New(a.Error))
+}
+
+// exceededBudget returns the budget that a function has exceeded. A node of release 0.10.0 names it
+// only in the text, which nothing else may take apart.
+func (a *Response) exceededBudget() worker.Resource {
+	if a.Budget != nil {
+		return *a.Budget
+	}
+	if name, _, found := strings.Cut(a.Error, " budget of "); found {
+		return worker.Resource(name)
+	}
+	return ""
 }
 
 // Running returns the number of calls that are executing for another node.

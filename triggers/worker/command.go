@@ -148,10 +148,10 @@ func (s *server) putCommandError(err error) error {
 		return over
 	}
 	if errors.Is(err, command.ErrMemory) {
-		return &budgetError{fmt.Sprintf("memory budget of %s exceeded", formatSize(s.budget.Memory))}
+		return &budgetError{Memory, formatSize(s.budget.Memory)}
 	}
 	if errors.Is(err, command.ErrScratch) {
-		return &budgetError{fmt.Sprintf("scratch budget of %s exceeded", formatSize(s.spec.Scratch))}
+		return &budgetError{Scratch, formatSize(s.spec.Scratch)}
 	}
 	if _, ok := errors.AsType[*command.SandboxError](err); ok {
 		return &StartError{err}

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"errors"
 	"time"
 
 	"github.com/wakefs/wakefs/fs/sysmem"
@@ -40,9 +41,9 @@ func (m *memory) init() {
 
 // Reasons for killing a worker that was within its budget. It counts as a failed attempt only if no
 // other large invocation was running.
-const (
-	noMemoryLeft       = "the machine has no memory left"
-	noMemoryForAnother = "the machine has no memory left for one more function"
+var (
+	errNoMemoryLeft       = errors.New("the machine has no memory left")
+	errNoMemoryForAnother = errors.New("the machine has no memory left for one more function")
 )
 
 // relieve kills an invocation if memory is low and that would help.
@@ -69,8 +70,8 @@ func (m *memory) relieve(active map[*watched]struct{}, now time.Time) {
 	}
 	m.lastKill = now
 	if large > 1 {
-		youngest.kill(noMemoryForAnother)
+		youngest.kill(errNoMemoryForAnother)
 	} else {
-		youngest.kill(noMemoryLeft)
+		youngest.kill(errNoMemoryLeft)
 	}
 }

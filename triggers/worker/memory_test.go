@@ -65,7 +65,7 @@ func TestMemoryPressure(t *testing.T) {
 			if w.memory >= 32<<20 {
 				large++
 			}
-			if w.p.reason() != "" {
+			if w.p.reason() != nil {
 				killed++
 			}
 		}
@@ -81,7 +81,7 @@ func TestMemoryPressure(t *testing.T) {
 	}
 	testkit.Until(t, "the other invocation is killed", func() bool { _, killed := calls(); return killed == 1 })
 	hosts[0].release <- struct{}{}
-	if e := <-ends[0]; e.err != nil || e.out.Result != Exceeded || e.out.Reason != noMemoryLeft {
+	if e := <-ends[0]; e.err != nil || e.out.Result != Exceeded || e.out.Reason != errNoMemoryLeft.Error() {
 		t.Errorf("the remaining invocation: %+v", e)
 	}
 }

@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"fmt"
 	"sync"
 	"time"
 
@@ -37,7 +36,7 @@ type watched struct {
 }
 
 // kill kills the worker and its program. Only the first reason is recorded.
-func (w *watched) kill(reason string) {
+func (w *watched) kill(reason error) {
 	w.p.kill(reason)
 	if p := w.programs.running(); p != nil {
 		p.Kill()
@@ -146,11 +145,11 @@ func (w *watched) poll() (ran time.Duration) {
 	ran = w.account(cpu)
 	switch {
 	case w.peak > w.budget.Memory:
-		w.kill(fmt.Sprintf("memory budget of %s exceeded", formatSize(w.budget.Memory)))
+		w.kill(&budgetError{Memory, formatSize(w.budget.Memory)})
 	case cpu-w.cpu+program.CPU > w.budget.CPU:
-		w.kill(fmt.Sprintf("cpu budget of %s exceeded", formatDuration(w.budget.CPU)))
+		w.kill(&budgetError{CPU, formatDuration(w.budget.CPU)})
 	case time.Since(w.started)-min(w.starved+program.Starved, (maxStarved-1)*w.budget.Wall) > w.budget.Wall:
-		w.kill(fmt.Sprintf("wall budget of %s exceeded", formatDuration(w.budget.Wall)))
+		w.kill(&budgetError{Wall, formatDuration(w.budget.Wall)})
 	}
 	return ran
 }

@@ -82,7 +82,7 @@ func (s *server) request(d *protocol.Decoder) wake.Request {
 // checkWall returns an error if a wait for the network has used up the wall budget.
 func (s *server) checkWall() error {
 	if errors.Is(s.ctx.Err(), context.DeadlineExceeded) {
-		return &budgetError{fmt.Sprintf("wall budget of %s exceeded", formatDuration(s.budget.Wall))}
+		return &budgetError{Wall, formatDuration(s.budget.Wall)}
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ const (
 	Succeeded Result = iota + 1 // the handler returned nil
 	Failed                      // it returned an error
 	Panicked                    // it panicked; Reason is the panic's value
-	Exceeded                    // it exceeded a budget and was killed; Reason names the budget
+	Exceeded                    // it exceeded a budget and was killed; Outcome.Budget names that
 	// its worker died: concurrent map writes, a panic in a goroutine, a forbidden system call
 	Crashed
 	Broken // the script could not be loaded
@@ -31,6 +31,9 @@ func (r Result) String() string {
 type Outcome struct {
 	Result Result
 	Reason string // the handler's error or why it was killed, for display; "" on success
+	// Budget is the one that it has exceeded. It is empty with any other Result, and if the whole
+	// machine has run out of memory.
+	Budget Resource
 	// Permanent says that a retry would fail too: the handler returned wake.Permanent, or exceeded
 	// its read, write or ops budget.
 	Permanent bool

@@ -117,7 +117,7 @@ func (p *Pool) Close() error {
 	rest := append(p.idle, p.blank...)
 	p.idle, p.blank = nil, nil
 	for w := range p.running {
-		w.kill(ErrClosed.Error())
+		w.kill(ErrClosed)
 	}
 	p.mu.Unlock()
 	for _, w := range rest {

@@ -297,9 +297,9 @@ func TestKilled(t *testing.T) {
 // message.
 func TestCollectorWithoutMemory(t *testing.T) {
 	r := &run{server: server{budget: tight}}
-	result, reason := r.crash(nil, "\nSIGSEGV: segmentation violation\nPC=0x43f48 m=0 sigcode=1 addr=0x0")
-	if result != Exceeded || reason != "memory budget of 64MiB exceeded" {
-		t.Errorf("%v: %s", result, reason)
+	err := r.crash(nil, "\nSIGSEGV: segmentation violation\nPC=0x43f48 m=0 sigcode=1 addr=0x0")
+	if over, ok := err.(*budgetError); !ok || over.resource != Memory || err.Error() != "memory budget of 64MiB exceeded" {
+		t.Errorf("got %v", err)
 	}
 }
 

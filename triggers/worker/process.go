@@ -45,7 +45,7 @@ type process struct {
 	pageSize int64
 
 	mu     sync.Mutex // guards killed; a leaf lock
-	killed string     // why the node killed it
+	killed error      // why the node killed it
 	once   sync.Once
 	state  *os.ProcessState
 }
@@ -144,7 +144,7 @@ func (s *spawner) spawn(c *compiled, serial int, probeName string, timeout time.
 			if err == nil {
 				return p, nil
 			}
-			p.kill("did not start")
+			p.kill(errors.New("did not start"))
 			forbidden = brokeFilter(p.wait())
 			err = fmt.Errorf("%w%s", err, p.crashOutput())
 			p.release()
@@ -317,16 +317,16 @@ func (p *process) addNamespaces(flags uintptr) {
 }
 
 // kill kills the worker. Only the first reason is recorded.
-func (p *process) kill(reason string) {
+func (p *process) kill(reason error) {
 	p.mu.Lock()
-	if p.killed == "" {
+	if p.killed == nil {
 		p.killed = reason
 	}
 	p.mu.Unlock()
 	p.proc.Kill() // fails only if it has already exited
 }
 
-func (p *process) reason() string {
+func (p *process) reason() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.killed
@@ -350,7 +350,7 @@ func (p *process) release() {
 
 // discard stops a worker that is no longer needed.
 func (p *process) discard() {
-	p.kill("not needed")
+	p.kill(errors.New("not needed"))
 	p.wait()
 	p.release()
 }

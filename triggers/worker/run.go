@@ -45,7 +45,7 @@ type completion struct {
 func (r *run) do(ctx context.Context) (Outcome, error) {
 	watch, version := &watched{p: r.p, budget: r.server.budget}, r.prog.Spec.Version
 	if err := r.pool.awaitRoom(ctx, watch, version); err != nil {
-		r.p.kill(errCanceled)
+		r.p.kill(context.Canceled)
 		r.p.wait()
 		r.pool.remove(r.p)
 		return Outcome{}, err
@@ -78,7 +78,7 @@ func (r *run) doWatched(ctx context.Context, watch *watched) (Outcome, error) {
 	watch.started, watch.polled = r.started, r.started
 	watch.cpu, watch.polledCPU = r.cpu, r.cpu
 	r.pool.monitor.add(watch)
-	stop := context.AfterFunc(ctx, func() { watch.kill(errCanceled) })
+	stop := context.AfterFunc(ctx, func() { watch.kill(context.Canceled) })
 	fresh := r.p.version == ""
 	r.p.thaw(&r.out)
 	done, err := r.exchange()
@@ -90,7 +90,7 @@ func (r *run) doWatched(ctx context.Context, watch *watched) (Outcome, error) {
 	used, ran := r.server.used(), programs.usage()
 	o := Outcome{CPU: ran.CPU, Read: used.Read, Written: used.Write, Ops: used.Ops}
 	peak = max(peak, ran.Peak)
-	if err == nil && r.p.reason() == "" {
+	if err == nil && r.p.reason() == nil {
 		cpu, _ := r.p.cpu()
 		o.CPU, o.Memory = o.CPU+cpu-r.cpu, max(peak, r.p.memory())
 		o.Result, o.Reason, o.Permanent, o.RetryAfter = done.result, done.reason, done.advice.Never, done.advice.After
@@ -129,7 +129,7 @@ func (r *run) left() command.Limits {
 }
 
 func (r *run) stale() error {
-	r.p.kill("stale")
+	r.p.kill(errStale)
 	r.p.wait()
 	r.pool.remove(r.p)
 	return errStale
@@ -138,7 +138,7 @@ func (r *run) stale() error {
 // finish fills in the fields that every outcome has.
 func (r *run) finish(o *Outcome) {
 	o.Wall = time.Since(r.started)
-	o.Permanent = o.Permanent || o.Result == Exceeded && overspent(o.Reason)
+	o.Permanent = o.Permanent || o.Budget.isRepeatable()
 	o.Output, o.Truncated = strings.ToValidUTF8(string(r.out.text), "�"), r.out.cut
 	if r.out.cut {
 		o.Output += cutNote
@@ -258,18 +258,15 @@ func (r *run) takeDone(payload []byte) (completion, error) {
 	return a, nil
 }
 
-// errCanceled is the reason for killing a worker whose caller's context has ended.
-const errCanceled = "canceled"
-
 // terminate kills a worker after err and determines why the invocation ended. It returns an error
 // if the script is not at fault.
 func (r *run) terminate(o *Outcome, err error) error {
 	var over *budgetError
 	switch {
 	case errors.As(err, &over):
-		r.p.kill(over.what)
+		r.p.kill(over)
 	case errors.Is(err, protocol.ErrViolation):
-		r.p.kill(err.Error())
+		r.p.kill(err)
 	}
 	// If the worker is still alive, it is dying or has closed its socket.
 	r.p.proc.Kill()
@@ -279,30 +276,31 @@ func (r *run) terminate(o *Outcome, err error) error {
 	if state != nil {
 		o.CPU += max(0, state.UserTime()+state.SystemTime()-r.cpu)
 	}
-	o.Result, o.Reason = Exceeded, r.p.reason()
-	if start, ok := errors.AsType[*StartError](err); ok && o.Reason == "" {
+
+	cause := r.p.reason()
+	if start, ok := errors.AsType[*StartError](err); ok && cause == nil {
 		return start
 	}
-	switch o.Reason {
-	case ErrClosed.Error():
-		return ErrClosed
-	case errCanceled:
-		return context.Canceled
-	case noMemoryForAnother:
-		return &StartError{errors.New(noMemoryForAnother)}
-	case "":
-		// an allocation failed, so the memory was never resident
-		o.Result, o.Reason = r.crash(state, stderr)
-		if o.Result == Exceeded {
+	switch {
+	case cause == ErrClosed || cause == context.Canceled:
+		return cause
+	case cause == errNoMemoryForAnother:
+		return &StartError{cause}
+	case cause == nil:
+		cause = r.crash(state, stderr)
+		if errors.As(cause, &over) { // an allocation failed, so the memory was never resident
 			o.Memory = max(o.Memory, r.server.budget.Memory)
 		}
 		if r.p.pipes == nil { // otherwise the output has it already
 			r.out.add([]byte(strings.TrimPrefix(stderr, "\n") + "\n"))
 		}
-	default:
-		if errors.Is(err, protocol.ErrViolation) {
-			o.Result = Crashed
-		}
+	}
+
+	o.Result, o.Reason = Crashed, cause.Error()
+	if errors.As(cause, &over) {
+		o.Result, o.Budget = Exceeded, over.resource
+	} else if cause == errNoMemoryLeft {
+		o.Result = Exceeded
 	}
 	return nil
 }
@@ -310,31 +308,31 @@ func (r *run) terminate(o *Outcome, err error) error {
 // killedReason is the reason for a worker that was killed by something other than its node.
 const killedReason = "the worker was killed, probably by the kernel because the machine ran out of memory"
 
-// crash classifies the death of a worker that the node did not kill.
-func (r *run) crash(state *os.ProcessState, stderr string) (Result, string) {
-	memory := fmt.Sprintf("memory budget of %s exceeded", formatSize(r.server.budget.Memory))
+// crash returns the cause of the death of a worker that the node did not kill.
+func (r *run) crash(state *os.ProcessState, stderr string) error {
+	memory := &budgetError{Memory, formatSize(r.server.budget.Memory)}
 	switch {
 	case strings.Contains(stderr, "out of memory") || strings.Contains(stderr, "cannot allocate memory") ||
 		strings.Contains(stderr, "failed to create new OS thread") || strings.Contains(stderr, "stack exceeds") ||
 		strings.Contains(stderr, "failed to allocate"): // the race detector's message
-		return Exceeded, memory
+		return memory
 	case strings.Contains(stderr, "SIGSEGV: ") && strings.Contains(stderr, "addr=0x0") && !strings.Contains(stderr, "panic: "):
 		// The garbage collector used an allocation without checking that it succeeded. A script's
 		// nil dereference would be a panic instead.
-		return Exceeded, memory
+		return memory
 	}
 	if state != nil {
 		if ws, ok := state.Sys().(syscall.WaitStatus); ok && ws.Signaled() && ws.Signal() == syscall.SIGSYS {
-			return Crashed, "the worker made a forbidden system call"
+			return errors.New("the worker made a forbidden system call")
 		} else if ok && ws.Signaled() && ws.Signal() == syscall.SIGKILL {
-			return Crashed, killedReason
+			return errors.New(killedReason)
 		}
 	}
 	for line := range strings.Lines(stderr) {
 		line = strings.TrimSpace(line)
 		if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
-			return Crashed, protocol.Clip(line)
+			return errors.New(protocol.Clip(line))
 		}
 	}
-	return Crashed, fmt.Sprintf("the worker exited: %v", state)
+	return fmt.Errorf("the worker exited: %v", state)
 }

@@ -23,11 +23,6 @@ import (
 // maxOpen limits the files that one invocation can have open at a time.
 const maxOpen = 64
 
-// budgetError is the error of a call that would exceed a budget.
-type budgetError struct{ what string }
-
-func (e *budgetError) Error() string { return e.what }
-
 // server serves the calls of one invocation on the node, and does the accounting for them.
 type server struct {
 	hostMu sync.Mutex // serializes all use of host and its files; not held during network waits
@@ -508,23 +503,16 @@ func (s *server) putRead(f io.ReaderAt, off int64, n int) error {
 
 func (s *server) countOp() error {
 	if s.ops.Add(1) > s.budget.Ops {
-		return &budgetError{fmt.Sprintf("ops budget of %d exceeded", s.budget.Ops)}
+		return &budgetError{Ops, fmt.Sprint(s.budget.Ops)}
 	}
 	return nil
 }
 
 func (s *server) countRead(n int) error {
 	if s.read.Add(int64(n)) > s.budget.Read {
-		return &budgetError{fmt.Sprintf("read budget of %s exceeded", formatSize(s.budget.Read))}
+		return &budgetError{Read, formatSize(s.budget.Read)}
 	}
 	return nil
-}
-
-// overspent reports whether reason is an excess of the read, write or ops budget. Unlike time and
-// memory, these do not depend on the machine, so the same input would exceed them again.
-func overspent(reason string) bool {
-	budget, _, _ := strings.Cut(reason, " budget of ")
-	return budget == "read" || budget == "write" || budget == "ops"
 }
 
 // countWrite charges n bytes to the write budget, before they are written.
@@ -538,7 +526,7 @@ func (s *server) countWrite(n int) error {
 
 func (s *server) checkWrite(n int) error {
 	if s.written.Load()+int64(n) > s.budget.Write {
-		return &budgetError{fmt.Sprintf("write budget of %s exceeded", formatSize(s.budget.Write))}
+		return &budgetError{Write, formatSize(s.budget.Write)}
 	}
 	return nil
 }

@@ -1,8 +1,6 @@
 package worker
 
 import (
-	"fmt"
-
 	"github.com/wakefs/wakefs/triggers/internal/workspace"
 )
 
@@ -18,11 +16,11 @@ type workFolder struct {
 func (s *server) newWorkFolder(scratch string) workFolder {
 	w := workFolder{
 		space: workspace.New("", s.budget.Memory), memory: func() int64 { return 0 },
-		over: &budgetError{fmt.Sprintf("memory budget of %s exceeded", formatSize(s.budget.Memory))},
+		over: &budgetError{Memory, formatSize(s.budget.Memory)},
 	}
 	if s.spec.Scratch > 0 && scratch != "" {
 		w.space = workspace.New(scratch, s.spec.Scratch)
-		w.over = &budgetError{fmt.Sprintf("scratch budget of %s exceeded", formatSize(s.spec.Scratch))}
+		w.over = &budgetError{Scratch, formatSize(s.spec.Scratch)}
 	}
 
 	if s.host != nil { // Pool.Load has none
