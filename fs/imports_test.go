@@ -161,7 +161,8 @@ var allowed = map[string]string{
 	"triggers/internal/optimization": "",
 	"triggers/internal/result":       "fs fs/acl triggers/wake",
 	"triggers/internal/testcluster": `
-		chunks fs fs/acl fs/client fs/funcapi fs/testkit meta triggers/calllog triggers/run/host triggers/wake/...`,
+		chunks fs fs/acl fs/client fs/funcapi fs/testkit meta triggers/calllog triggers/run triggers/run/host
+		triggers/wake/...`,
 	"triggers/internal/testhost":  "triggers/wake/... ./memfs ./workspace",
 	"triggers/internal/wholefile": "triggers/wake",
 	"triggers/internal/workspace": "triggers/wake ./memfs",

@@ -53,6 +53,9 @@ type Options struct {
 	// Accepted, if set, is called on the leader for each Tx of a session that has succeeded, but
 	// not for its repetitions. It must be fast, and retain nothing.
 	Accepted func(*fs.Tx, *fs.Result)
+	// Acked, if set, is called on the leader for each Tx that ends with an fs.Ack, as the leader
+	// accepts that Tx. No read has seen the Tx yet. Acked must not block, and must retain nothing.
+	Acked func(*fs.Tx)
 
 	// Clock returns the time in ns since the Unix epoch. The default is time.Now.
 	Clock func() int64

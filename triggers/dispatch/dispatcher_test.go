@@ -49,7 +49,7 @@ func newClusterWith(t *testing.T, pool run.Pool) *cluster {
 	c := &cluster{Cluster: testcluster.New(t)}
 	c.d = NewDispatcher(Options{
 		Options: run.Options{Meta: counted{c.Runs, &c.calls}, Stripes: c.Stripes, Pool: pool, Clock: c.Clock, Workers: 4},
-		Output:  c.Out, Feed: c.Feed,
+		Output:  c.Out, Feed: c.Feed, Acks: &c.Acks,
 	})
 	return c
 }

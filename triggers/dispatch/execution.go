@@ -55,10 +55,6 @@ func (d *Dispatcher) execute(c *activeCall, prog *script.Program, a admission) (
 		d.noteRun(x, spec, end)
 		x.history.FilesGone = retry.DependsOnFiles(end, policy, x.history) && d.gone(c.ctx, x.call)
 		decision := retry.Decide(end, policy, x.history)
-		lacksProgram := end.Kind == run.EndPostponed && end.Failure.Unfit
-		if lacksProgram && d.noteLack(lack{x.trigger.Name, cmp.Or(x.entry.NodeID, d.o.ID)}) {
-			decision.Delay = 0
-		}
 		if back, ended := d.apply(x, end, &decision); ended {
 			return back, x.used
 		}
@@ -77,6 +73,8 @@ func (d *Dispatcher) noteRun(x *execution, spec *script.Spec, end run.CallEnd) {
 	h.Events, h.Attempts, h.GivenUpFor = len(x.call), x.call[0].Attempt, run.FailureOf(spec, &x.call[0])
 	h.Stop = d.stopOf(x.active, end)
 	x.outage, h.Outage = d.continueOutage(x.call, end)
+	lacksProgram := end.Kind == run.EndPostponed && end.Failure.Unfit
+	h.OtherNodeMayRun = lacksProgram && d.noteLack(lack{x.trigger.Name, cmp.Or(e.NodeID, d.o.ID)})
 	if end.Kind == run.EndNoNode { // nothing has run
 		return
 	}

@@ -18,6 +18,8 @@ type Options struct {
 	// Feed is a session that changes no files of users. Its change feed ends the waits for files.
 	// The default is Meta, whose feed omits what functions do on this node.
 	Feed fs.Meta
+	// Acks must be told of the leader's Txs. Only a Dispatcher with peers needs it.
+	Acks *run.Acks
 	// Meter counts the calls, and learns which folders functions ask about. nil: nothing is counted.
 	Meter Meter
 

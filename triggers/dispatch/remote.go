@@ -20,8 +20,8 @@ import (
 
 // This file is the leader's side of calls on other nodes. Only the leader has the queue. It hands
 // another node one attempt of a call, which that node commits together with the acknowledgement. If
-// the node fails, the leader cannot know whether it committed, and runs the call again. At most one
-// of the two acknowledgements succeeds.
+// the node fails, its commit may still be on its way, so the leader runs the call again. At most one
+// of the two acknowledgements succeeds. run.Acks tells whether the lost node's has.
 
 // A Peer is another node that can execute calls.
 type Peer struct {
@@ -185,6 +185,9 @@ func (d *Dispatcher) attempt(
 		}
 		return d.local.Attempt(ctx, t, prog, call, e, pass)
 	}
+
+	isDone, stopWatching := d.o.Acks.Watch(call)
+	defer stopWatching()
 	for {
 		p, node, err := d.place(c, t, &n, here, call)
 		if err == errNoNode {
@@ -214,13 +217,23 @@ func (d *Dispatcher) attempt(
 			"node", node.Name, "id", node.ID, "err", end.Err)
 		e.TakenOver++
 		if len(registry.StillWaiting(ctx, d.o.Meta, call)) == 0 && ctx.Err() == nil {
-			d.mu.Lock()
-			d.mu.q.MarkEnded(call, d.now())
-			d.mu.Unlock()
-			e.Output = "(the node failed after the function had finished, so its output is lost)\n"
-			return run.CallEnd{Kind: run.EndDone}
+			return d.endWithoutEvents(call, isDone(), e)
 		}
 	}
+}
+
+// endWithoutEvents ends a call whose node was lost, and whose events have left the queue.
+func (d *Dispatcher) endWithoutEvents(call []fs.Invocation, isDone bool, e *funcapi.Entry) run.CallEnd {
+	if !isDone { // a commit that is still on its way will conflict too
+		err := fs.Errorf("call", fs.KindConflict, "", "its events have left the queue while its node was lost")
+		return run.CallEnd{Kind: run.EndConflict, Err: err}
+	}
+
+	d.mu.Lock()
+	d.mu.q.MarkEnded(call, d.now())
+	d.mu.Unlock()
+	e.Output = "(the node failed after the function had finished, so its output is lost)\n"
+	return run.CallEnd{Kind: run.EndDone}
 }
 
 // place chooses the node for a call. here says whether this node has its programs. It returns nil

@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/fs/wire"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/run/egress"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -233,25 +234,6 @@ func TestCallsFailOver(t *testing.T) {
 	}
 }
 
-// A node of a release without remote calls gets none, and no call waits for it.
-func TestOlderReleaseGetsNoCalls(t *testing.T) {
-	c := newCluster(t)
-	m := c.followers()
-	m.serve("old", func(s *wire.Server) {
-		s.Handle("status", func(context.Context, []byte) ([]byte, error) { return nil, nil })
-	})
-	m.know("old")
-	m.meet(false)
-	c.deploy("t", "//wake:on arrive /in/**\n"+handle)
-	c.run()
-	c.Write("/in/a", "x")
-	c.Until("it is done", c.Ended("t", 1))
-	if by := c.entries(1); len(by["a"]) != 1 {
-		t.Errorf("%+v", by)
-	}
-	c.Stop()
-}
-
 // A function that makes HTTP requests never goes to a node with another allowlist, and such a node
 // refuses it.
 func TestAllowlistMustMatch(t *testing.T) {
@@ -281,4 +263,59 @@ func TestAllowlistMustMatch(t *testing.T) {
 		t.Errorf("the unfit node responded %+v, %v", a, end.Err)
 	}
 	c.Stop()
+}
+
+// A node that refuses the probe gets no calls, and no call waits for it.
+func TestRefusingNodeGetsNoCalls(t *testing.T) {
+	c := newCluster(t)
+	m := c.followers()
+	m.serve("b", func(s *wire.Server) {
+		s.Handle("status", func(context.Context, []byte) ([]byte, error) { return nil, nil })
+	})
+	m.know("b")
+	m.meet(false)
+	c.deploy("t", "//wake:on arrive /in/**\n"+handle)
+	c.run()
+	c.Write("/in/a", "x")
+	c.Until("it is done", c.Ended("t", 1))
+	if by := c.entries(1); len(by["a"]) != 1 {
+		t.Errorf("%+v", by)
+	}
+	c.Stop()
+}
+
+// The events of a lost node's call leave the queue if the node has committed, and also if a person
+// drops them. Only the first is a success.
+func TestLostCallIsDoneOnlyIfItHasCommitted(t *testing.T) {
+	for _, want := range []string{funcapi.ResultDone, funcapi.ResultDropped} {
+		onStage(t, byName, func(t *testing.T, s *stage) {
+			s.join("b", "sh")
+			s.mu.Lock()
+			serve := s.peers[0].Ask
+			s.peers[0].Ask = func(ctx context.Context, req []byte) (_ []byte, err error) {
+				switch {
+				case len(req) == 0:
+					return serve(ctx, req)
+				case want == funcapi.ResultDone:
+					_, err = serve(ctx, req)
+				default:
+					_, err = registry.DropWaiting(ctx, s.Meta, "quick", s.Clock)
+				}
+				if err != nil {
+					t.Error(err)
+				}
+				return nil, fs.KindUnavailable
+			}
+			s.mu.Unlock()
+			time.Sleep(2 * time.Second)
+
+			s.function("quick", "//wake:allow run sh")
+			s.arrive("quick", 1)
+			time.Sleep(time.Minute)
+			entries, _ := s.Out.Since(0, func(e *funcapi.Entry) bool { return e.Invocation != 0 })
+			if len(entries) != 1 || entries[0].Result != want || entries[0].TakenOver != 1 {
+				t.Errorf("got %+v, want one that is %s", entries, want)
+			}
+		})
+	}
 }

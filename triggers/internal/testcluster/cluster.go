@@ -18,6 +18,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers/calllog"
+	"github.com/wakefs/wakefs/triggers/run"
 )
 
 // A Cluster has the metadata, one disk, and a client. Its methods fail the test on an error.
@@ -31,6 +32,7 @@ type Cluster struct {
 	Stripes *client.Stripes
 	Files   *client.Client
 	Out     *calllog.Log
+	Acks    run.Acks
 	Skew    atomic.Int64 // the offset of Clock, in ns
 	Stop    func()       // ends what Start has started last
 }
@@ -50,7 +52,7 @@ func (s Servers) Server(id fs.ServerID) (fs.ShardStore, error) {
 func New(t *testing.T) *Cluster {
 	t.Helper()
 	c := &Cluster{T: t, Disks: Servers{}}
-	n, err := meta.Memory(meta.Options{Servers: c.Disks, Clock: c.Clock})
+	n, err := meta.Memory(meta.Options{Servers: c.Disks, Clock: c.Clock, Acked: c.Acks.Note})
 	must(t, err)
 	t.Cleanup(func() { _ = n.Close() })
 	c.Home = n
@@ -79,12 +81,12 @@ func New(t *testing.T) *Cluster {
 func (c *Cluster) Clock() int64 { return time.Now().UnixNano() + c.Skew.Load() }
 
 // Start runs a dispatcher until Stop is called, or the test ends.
-func (c *Cluster) Start(run func(context.Context) error) {
+func (c *Cluster) Start(dispatch func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var err error
 	ended := make(chan struct{})
 	go func() {
-		err = run(ctx)
+		err = dispatch(ctx)
 		close(ended)
 	}()
 	c.Stop = func() {

@@ -131,8 +131,8 @@ func (n *Node) openFunctionService(outbound *egress.Outbound) error {
 		LeadershipChanged: n.meta.LeadershipChanged, MetadataFull: n.meta.DiskFull,
 
 		Stripes: n.stripes, Janitor: n.janitor.Load(), Writing: n.front.Files().Writing, User: n.user(), Accounts: n.users,
-		Meter: &n.meter,
-		Pool:  n.pool, Runnable: n.runnable, Output: n.output, HTTP: outbound, Workers: n.cfg.Workers,
+		Meter: &n.meter, Acks: &n.acks,
+		Pool: n.pool, Runnable: n.runnable, Output: n.output, HTTP: outbound, Workers: n.cfg.Workers,
 		OwnerLimits: limits, OwnerBudget: budget, CPUIdle: n.servers.CPUIdle, Attention: n.attention,
 		Trust: n.trust, Dir: n.dir, Clock: n.clock, Log: n.log, Window: n.window,
 		Quiet: n.metrics.Users.Quiet, Busy: n.metrics.Users.Busy,

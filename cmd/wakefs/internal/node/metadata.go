@@ -29,6 +29,7 @@ func (n *Node) openMeta(ctx context.Context) error {
 	o.WaitForNodes, o.History, o.SnapshotEvery = n.cfg.WaitForNodes, n.cfg.History, n.cfg.SnapshotEvery
 	o.Generation = n.trust.Generation()
 	o.Accepted = n.meter.AddWrites
+	o.Acked = n.acks.Note
 	sizes := n.cfg.sizes()
 	o.Cache, o.BlockCache = sizes.records, sizes.blocks
 	o.TxMemory = n.cfg.txMemory()

@@ -59,6 +59,7 @@ import (
 	"github.com/wakefs/wakefs/mount/frontend"
 	"github.com/wakefs/wakefs/triggers/calllog"
 	"github.com/wakefs/wakefs/triggers/deploy"
+	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/run/imagekeeper"
 	"github.com/wakefs/wakefs/triggers/run/usage"
 )
@@ -131,6 +132,7 @@ type Node struct {
 	health      *health.Checker
 	metrics     *metrics.Collector
 	meter       usage.Meter
+	acks        run.Acks
 	metricsAddr string
 	stopMetrics func() error
 }

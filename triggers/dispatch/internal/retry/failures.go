@@ -25,7 +25,7 @@ func afterFailure(end run.CallEnd, p Policy, h History) Decision {
 	case h.FilesGone: // they were removed, or replaced by files that have their own events
 		return Decision{Action: Drop, Error: "the file is gone: " + text}
 	case end.Kind == run.EndPostponed:
-		return postpone(end.Failure)
+		return postpone(end.Failure, h)
 	case end.Kind == run.EndConflict:
 		text = fmt.Sprintf("it ran %d times, and each time its reads conflicted with another change: %s", h.Repeats+1, text)
 	}

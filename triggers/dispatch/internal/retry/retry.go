@@ -47,6 +47,8 @@ type History struct {
 	Outage    Outage // zero unless the last run has found a server unavailable
 	Stop      Stop
 	FilesGone bool // all of its files have been unlinked; see DependsOnFiles
+	// OtherNodeMayRun says that the last run has lacked a program, which another node may have.
+	OtherNodeMayRun bool
 }
 
 // An Outage sums up the runs of a call that have found a server unavailable.

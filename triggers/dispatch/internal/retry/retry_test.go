@@ -227,3 +227,13 @@ func TestExclusiveRunsAreBounded(t *testing.T) {
 		t.Errorf("others are blocked during %d of %d runs", exclusive, run.MaxConflicts)
 	}
 }
+
+func TestMissingProgramIsAwaitedOnlyOnTheLastNode(t *testing.T) {
+	end := run.Failed(&run.FunctionError{Msg: "no ffmpeg", Unfit: true, RetryAfter: time.Minute})
+	for elsewhere, want := range map[bool]time.Duration{false: time.Minute, true: 0} {
+		d := Decide(end, Policy{MaxAttempts: 1}, History{Events: 1, OtherNodeMayRun: elsewhere})
+		if d.Action != Wait || d.Delay != want {
+			t.Errorf("another node may run it: %t; got %+v", elsewhere, d)
+		}
+	}
+}

@@ -27,12 +27,17 @@ func awaitCluster(reason wait.Reason) Decision {
 }
 
 // postpone delays a call as its function has asked, or because one of its files is locked.
-func postpone(asked *run.FunctionError) Decision {
+func postpone(asked *run.FunctionError, h History) Decision {
 	reason := wait.Reason{Cause: wait.Function, Detail: run.ClipTo(asked.Msg, MaxDetail)}
 	if asked.Locked != "" {
 		reason = wait.Reason{Cause: wait.Lock, Path: asked.Locked}
 	}
-	return Decision{Action: Wait, Reason: reason, Delay: asked.RetryAfter, Error: asked.Error()}
+
+	d := Decision{Action: Wait, Reason: reason, Delay: asked.RetryAfter, Error: asked.Error()}
+	if h.OtherNodeMayRun {
+		d.Delay = 0
+	}
+	return d
 }
 
 // awaitServer delays a call that has failed while one of its servers was unreachable or busy.

@@ -106,7 +106,7 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 		Near: others.localBytes, Feed: logging, Output: sv.o.Output,
 		Log: sv.o.Log.With("part", "triggers"), Window: sv.o.Window,
 		Idle: sv.o.CPUIdle, Quiet: sv.o.Quiet, Busy: sv.o.Busy, OwnerLimits: sv.o.OwnerLimits, OwnerBudget: sv.o.OwnerBudget,
-		Meter: sv.o.Meter, MetadataFull: sv.o.MetadataFull,
+		Meter: sv.o.Meter, Acks: sv.o.Acks, MetadataFull: sv.o.MetadataFull,
 	})
 	folder := client.New(client.Options{Meta: scripts, Stripes: sv.o.Stripes, Clock: sv.o.Clock})
 	f.deployer = deploy.NewDeployer(folder, sv.o.Pool, dispatch.DeployerView{Dispatcher: f.dispatcher},

@@ -64,6 +64,7 @@ type Options struct {
 	OwnerBudget fs.Budget
 	CPUIdle     func() float64
 	Meter       *usage.Meter
+	Acks        *run.Acks
 	Quiet       func() float64
 	Busy        func() bool
 	Attention   func(context.Context) ([]wake.Problem, error)
