@@ -135,7 +135,7 @@ var allowed = map[string]string{
 	"triggers/deploy": `
 		fs fs/acl fs/client fs/funcapi triggers/build/buildfile triggers/build/buildstore triggers/calllog
 		triggers/deploy/registry triggers/dispatch/admit triggers/layout triggers/run triggers/run/gate
-		triggers/run/host triggers/script triggers/wake`,
+		triggers/run/host triggers/script triggers/wake triggers/worker`,
 	"triggers/deploy/registry": "fs fs/acl fs/funcapi triggers/script triggers/wake",
 	"triggers/dispatch": `
 		fs fs/funcapi fs/funcapi/chain fs/funcapi/wait triggers/calllog triggers/deploy/registry triggers/run
@@ -256,7 +256,7 @@ var allowed = map[string]string{
 	"cmd/wakefs/internal/node/internal/functions": `
 		chunks/ec fs fs/client fs/disk fs/lifecycle fs/trust fs/wire triggers/calllog triggers/deploy
 		triggers/deploy/registry triggers/dispatch triggers/run triggers/run/usage triggers/wake triggers/watch
-		triggers/run/egress ./metarouter ./peers`,
+		triggers/run/egress triggers/worker ./metarouter ./peers`,
 	"cmd/wakefs/internal/node/internal/grants": `
 		fs fs/disk fs/node/admin triggers/install triggers/script triggers/worker`,
 	"cmd/wakefs/internal/node/internal/health":     "fs fs/node/admin",

@@ -15,6 +15,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 // Dispatcher is what a Deployer needs of the dispatcher. dispatch.DeployerView implements it, and
@@ -31,7 +32,7 @@ type Dispatcher interface {
 	ScanFailed(ctx context.Context)
 
 	Accounts() registry.Accounts
-	Grants() []string
+	Grants() worker.Grants
 	LoadBuild(ctx context.Context, prog *script.Program) (*script.Program, error)
 }
 

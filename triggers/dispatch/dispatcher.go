@@ -67,7 +67,7 @@ type Dispatcher struct {
 		spareTimer  bool                            // a timer wakes a runner when a spare slot opens
 		grants      map[string]run.NeededGrants     // of the triggers that need grants
 		lacks       map[lack]int64                  // see tried.go; the values are by now
-		runnable    []string                        // last result of run.NodeGrants
+		runnable    worker.Grants                   // last result of run.NodeGrants
 		idle        bool                            // the node is idle
 		cpuIdle     float64                         // last result of Options.Idle
 		nextRuns    map[string]int64                // next time of each schedule, by Options.Clock
@@ -317,7 +317,7 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	d.wantUsage(ctx, all)
 	restricted := maps.Clone(all)
 	maps.DeleteFunc(restricted, func(_ string, n run.NeededGrants) bool { return len(n.Grants) == 0 })
-	var runnable []string
+	var runnable worker.Grants
 	if len(restricted) > 0 {
 		runnable = run.NodeGrants(&d.o.Options)
 	}

@@ -9,16 +9,15 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/triggers/run"
-	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 func TestCallsGoWhereTheirNeedsAreMet(t *testing.T) {
 	for _, tt := range []struct{ directives, grant, reason string }{
 		{"//wake:allow tcp db:5432", "--allow-tcp db:5432",
 			"no node may connect to db:5432: run `wakefs function allow f` on a node"},
-		{"//wake:allow run sh\n//wake:allow loopback", worker.GrantLoopback, "a loopback network: run `wakefs function allow f`"},
-		{"//wake:allow run sh\n//wake:budget scratch=1GiB", worker.GrantScratch, "scratch space: run `wakefs function allow f --scratch DIR`"},
-		{"//wake:allow run /tools/convert", worker.GrantFiles, "kept in wakefs: run `wakefs function allow f`"},
+		{"//wake:allow run sh\n//wake:allow loopback", "--allow-loopback", "a loopback network: run `wakefs function allow f`"},
+		{"//wake:allow run sh\n//wake:budget scratch=1GiB", "--scratch DIR", "scratch space: run `wakefs function allow f --scratch DIR`"},
+		{"//wake:allow run /tools/convert", "--allow-run-files", "kept in wakefs: run `wakefs function allow f`"},
 	} {
 		onStage(t, byName, func(t *testing.T, s *stage) {
 			s.join("b", "sh")

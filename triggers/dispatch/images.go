@@ -6,6 +6,7 @@ import (
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 // ImageOnNodes returns the state of a function's image on each node, or nil if it has no image.
@@ -16,12 +17,12 @@ func (d *Dispatcher) ImageOnNodes(trigger string) []funcapi.ImageOnNode {
 	return d.imageOnNodesLocked(trigger, here)
 }
 
-func (d *Dispatcher) imageOnNodesLocked(trigger string, here []string) []funcapi.ImageOnNode {
+func (d *Dispatcher) imageOnNodesLocked(trigger string, here worker.Grants) []funcapi.ImageOnNode {
 	n := d.mu.grants[trigger]
 	if !n.HasImage() {
 		return nil
 	}
-	on := func(node string, granted []string) funcapi.ImageOnNode {
+	on := func(node string, granted worker.Grants) funcapi.ImageOnNode {
 		s := n.ImageState(granted)
 		return funcapi.ImageOnNode{Node: node, Ready: s.IsReady, Percent: s.Percent, Problem: s.Failure}
 	}
@@ -29,7 +30,7 @@ func (d *Dispatcher) imageOnNodesLocked(trigger string, here []string) []funcapi
 	list := []funcapi.ImageOnNode{on(d.o.Name, here)}
 	for _, p := range d.peers.list {
 		if p.accepts && p.Well {
-			list = append(list, on(p.Name, p.offer.Programs))
+			list = append(list, on(p.Name, p.offer.Grants))
 		} else {
 			list = append(list, funcapi.ImageOnNode{Node: p.Name, Problem: "it does not answer, or is leaving; see `wakefs status`"})
 		}

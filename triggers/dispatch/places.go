@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 // This file decides where there is room for a call: which slots are free, and which nodes have the
@@ -175,7 +176,7 @@ func (d *Dispatcher) GrantsChanged(ctx context.Context) error {
 // suitsLocked reports whether another node can run a function, if it has a free slot.
 func (d *Dispatcher) suitsLocked(p *peer, n *run.NeededGrants) bool {
 	samePolicy := !n.HTTP || p.offer.HTTP == d.o.HTTP.Policy()
-	return p.accepts && p.Well && !p.unfit[n.Version] && samePolicy && n.MetBy(p.offer.Programs)
+	return p.accepts && p.Well && !p.unfit[n.Version] && samePolicy && n.MetBy(p.offer.Grants)
 }
 
 // blockedLocked reports whether no node that has a trigger's grants has a free slot. The call
@@ -213,7 +214,7 @@ func (d *Dispatcher) whyUnrunnableLocked(trigger string) string {
 }
 
 // unrunnableLocked implements whyUnrunnableLocked. here is the grants of this node.
-func (d *Dispatcher) unrunnableLocked(n *run.NeededGrants, here []string) string {
+func (d *Dispatcher) unrunnableLocked(n *run.NeededGrants, here worker.Grants) string {
 	if n.MetBy(here) || slices.ContainsFunc(d.peers.list, func(p *peer) bool { return d.suitsLocked(p, n) }) {
 		return ""
 	}
@@ -224,13 +225,13 @@ func (d *Dispatcher) unrunnableLocked(n *run.NeededGrants, here []string) string
 		return fmt.Sprintf("node %s %s", d.o.Name, obstacle)
 	}
 
-	names, anywhere := run.DescribeGrants(n.Grants, "and"), slices.Clone(here)
+	names, anywhere := run.DescribeGrants(n.Grants, "and"), here
 	for _, p := range d.peers.list {
-		anywhere = append(anywhere, p.offer.Programs...)
-		switch obstacle := n.Obstacle(p.offer.Programs); {
+		anywhere = anywhere.With(p.offer.Grants)
+		switch obstacle := n.Obstacle(p.offer.Grants); {
 		case obstacle != "":
 			return fmt.Sprintf("node %s %s", p.Name, obstacle)
-		case !n.MetBy(p.offer.Programs):
+		case !n.MetBy(p.offer.Grants):
 		case !p.accepts || !p.Well:
 			return fmt.Sprintf("node %s may %s, but takes no calls at present: see `wakefs status`", p.Name, names)
 		case p.unfit[n.Version]:

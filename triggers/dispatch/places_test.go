@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,7 +30,7 @@ type stage struct {
 
 	mu       sync.Mutex
 	peers    []Peer
-	programs map[string][]string // by node
+	programs map[string]worker.Grants // by node
 	scenes   []*scene
 }
 
@@ -80,7 +81,7 @@ func (p stagePool) InvokeBatch(
 // onStage runs a test on a leader "a" with four slots.
 func onStage(t *testing.T, play func(*scene) worker.Outcome, test func(t *testing.T, s *stage)) {
 	testkit.Simulate(t, func(t *testing.T) {
-		s := &stage{play: play, programs: make(map[string][]string)}
+		s := &stage{play: play, programs: make(map[string]worker.Grants)}
 		s.cluster = newClusterWith(t, stagePool{stage: s, node: "a", recordingPool: new(recordingPool)})
 		o := s.d.o
 		o.ID, o.Name, o.Runnable = "a", "a", s.runnableOn("a")
@@ -115,18 +116,24 @@ func (s *stage) newLeader() {
 	s.run()
 }
 
-func (s *stage) runnableOn(node string) func() []string {
-	return func() []string {
+func (s *stage) runnableOn(node string) func() worker.Grants {
+	return func() worker.Grants {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return s.programs[node]
 	}
 }
 
+// install sets the grants of a node, which are given as it reports them.
 func (s *stage) install(node string, programs ...string) {
+	text, err := json.Marshal(programs)
+	must(s.T, err)
+	var grants worker.Grants
+	must(s.T, json.Unmarshal(text, &grants))
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.programs[node] = programs
+	s.programs[node] = grants
 }
 
 // join adds a node with four slots, and waits until the leader knows it.

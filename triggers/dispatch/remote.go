@@ -361,7 +361,7 @@ func (d *Dispatcher) release(
 // previewElsewhere runs a preview on a node that has the function's programs. Like a preview on
 // this node, it takes no slot.
 func (d *Dispatcher) previewElsewhere(
-	ctx context.Context, t *fs.Trigger, n *run.NeededGrants, here []string, call []fs.Invocation, draft []byte,
+	ctx context.Context, t *fs.Trigger, n *run.NeededGrants, here worker.Grants, call []fs.Invocation, draft []byte,
 	e *funcapi.Entry,
 ) error {
 	d.mu.Lock()

@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 // A file that follows a save is handled by the saved version. The deployer tells the dispatcher
@@ -40,7 +41,7 @@ type DeployerView struct{ *Dispatcher }
 func (d DeployerView) Accounts() registry.Accounts { return d.o.Accounts }
 
 // Grants returns what this node grants at present.
-func (d DeployerView) Grants() []string { return run.NodeGrants(&d.o.Options) }
+func (d DeployerView) Grants() worker.Grants { return run.NodeGrants(&d.o.Options) }
 
 // LoadBuild returns a script as a Pool takes it.
 func (d DeployerView) LoadBuild(ctx context.Context, prog *script.Program) (*script.Program, error) {

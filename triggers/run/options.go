@@ -3,7 +3,6 @@ package run
 import (
 	"context"
 	"runtime"
-	"slices"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -40,7 +39,7 @@ type Options struct {
 	Secrets  *egress.Secrets   // nil: no secrets
 	// Runnable returns the sorted names of the programs that functions can run on this node. The
 	// result changes when a program is installed or removed. nil: none.
-	Runnable func() []string
+	Runnable func() worker.Grants
 	// Attention returns what needs a person, for the functions of root and of NodeUser. nil:
 	// nothing.
 	Attention func(context.Context) ([]wake.Problem, error)
@@ -51,7 +50,7 @@ type Options struct {
 func SetDefaults(o *Options) {
 	o.Workers = WorkersOrDefault(o.Workers)
 	if o.Runnable == nil {
-		o.Runnable = func() []string { return nil }
+		o.Runnable = func() worker.Grants { return worker.Grants{} }
 	}
 	if o.Accounts == nil {
 		o.Accounts = registry.NoAccounts{}
@@ -62,12 +61,12 @@ func SetDefaults(o *Options) {
 }
 
 // NodeGrants returns what this node grants at present.
-func NodeGrants(o *Options) []string {
-	list := slices.Clip(o.Runnable())
+func NodeGrants(o *Options) worker.Grants {
+	var tcp worker.Grants
 	for _, destination := range o.HTTP.Destinations() {
-		list = append(list, grantTCP+destination)
+		tcp.Add(worker.Grant{Kind: worker.GrantTCP, Name: destination})
 	}
-	return list
+	return o.Runnable().With(tcp)
 }
 
 func WorkersOrDefault(workers int) int {

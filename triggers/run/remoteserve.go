@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"runtime"
-	"slices"
 	"strings"
 	"time"
 
@@ -74,14 +74,12 @@ type Offer struct {
 	CPUs    int    `json:"cpus"`
 	HTTP    string `json:"http,omitempty"` // its HTTP allowlist
 	Started int64  `json:"started"`        // ns; a change may mean an upgrade
-	// Programs lists its grants: the programs that functions can run there, and some flags.
-	Programs []string `json:"programs,omitempty"`
+
+	Grants worker.Grants `json:"programs"`
 }
 
-func (o *Offer) Equal(x *Offer) bool {
-	return o.Workers == x.Workers && o.CPUs == x.CPUs && o.HTTP == x.HTTP && o.Started == x.Started &&
-		slices.Equal(o.Programs, x.Programs)
-}
+// Equal reports whether two offers are the same.
+func (o *Offer) Equal(x *Offer) bool { return reflect.DeepEqual(o, x) }
 
 // outcome is how an attempt ended.
 type outcome string
@@ -183,7 +181,7 @@ func (r *Runner) Running() int { return int(r.running.Load()) }
 func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 	a := Response{Offer: Offer{
 		Workers: r.o.Workers, CPUs: runtime.NumCPU(), HTTP: r.o.HTTP.Policy(), Started: r.started,
-		Programs: NodeGrants(r.o),
+		Grants: NodeGrants(r.o),
 	}}
 	if len(req) == 0 {
 		a.Running = r.Progress()
@@ -218,9 +216,9 @@ func (r *Runner) serve(ctx context.Context, q *Task, a *Response) CallEnd {
 	if len(prog.Spec.HTTP) > 0 && q.Policy != r.o.HTTP.Policy() {
 		return unfit(errors.New("its HTTP allowlist differs from the leader's"))
 	}
-	if n := GrantsOf(t, prog.Spec); !n.MetBy(a.Offer.Programs) {
+	if n := GrantsOf(t, prog.Spec); !n.MetBy(a.Offer.Grants) {
 		// not unfit: the offer tells the leader, and the program may come back
-		return Failover(fmt.Errorf("it may not %s", DescribeGrants(n.missing(a.Offer.Programs), "or")))
+		return Failover(fmt.Errorf("it may not %s", DescribeGrants(n.missing(a.Offer.Grants), "or")))
 	}
 	if len(prog.Spec.Secrets) > 0 {
 		if err := r.o.Secrets.Reload(); err != nil {

@@ -90,9 +90,12 @@ func Handle(c *wake.Context, e wake.Event) error {
 func TestProgramStreams(t *testing.T) {
 	testkit.Slow(t)
 	p := newProgramPool(t)
-	got := p.Runnable()
+	var got []string
+	for _, g := range p.Runnable().List {
+		got = append(got, g.String())
+	}
 	if useCompiled() { // the grants for compiled functions follow
-		got = got[:max(slices.Index(got, GrantFiles), 0)]
+		got = got[:max(slices.Index(got, flags[GrantFiles]), 0)]
 	}
 	if !slices.Equal(got, []string{"cat", "sh"}) {
 		t.Errorf("runnable: %q; %+v", got, p.ProgramStatus())

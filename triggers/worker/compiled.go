@@ -94,24 +94,22 @@ var mayExecuteMemory = sync.OnceValue(func() bool {
 	return !errors.Is(err, unix.EACCES)
 })
 
-// GrantCompiled begins the grants for builds: the protocol's version follows, and for a build of
-// one architecture a slash and that.
-const GrantCompiled = "--compiled "
-
-func grantOf(b *script.Build) string {
+func grantOf(b *script.Build) Grant {
+	g := Grant{Kind: GrantBuild, Protocol: b.Protocol}
 	if len(b.Parts) == 1 {
-		return fmt.Sprintf("%s%d/%s", GrantCompiled, b.Protocol, b.Parts[0].Arch)
+		g.Name = b.Parts[0].Arch
 	}
-	return fmt.Sprint(GrantCompiled, b.Protocol)
+	return g
 }
 
 // buildGrants returns the grants of the builds that this node can run.
-func buildGrants() (list []string) {
+func buildGrants() (list []Grant) {
 	if !mayExecuteMemory() {
 		return nil
 	}
 	for version := 1; version <= script.NewestProtocol(); version++ {
-		list = append(list, fmt.Sprint(GrantCompiled, version), fmt.Sprintf("%s%d/%s", GrantCompiled, version, runtime.GOARCH))
+		list = append(list,
+			Grant{Kind: GrantBuild, Protocol: version}, Grant{Kind: GrantBuild, Protocol: version, Name: runtime.GOARCH})
 	}
 	return list
 }

@@ -43,9 +43,9 @@ func TestEachFunctionHasItsOwnEnvironment(t *testing.T) {
 	check := func(dir string, runnable bool, want string) {
 		t.Helper()
 		prog := compile(t, fmt.Sprintf(environmentScript, dir))
-		lacks := func(grant string) bool { return !slices.Contains(p.Runnable(), grant) }
+		lacks := func(grant Grant) bool { return !p.Runnable().Gives(grant, 0) }
 		if slices.ContainsFunc(Needs(prog.Spec), lacks) == runnable {
-			t.Errorf("it needs %q, and the pool has %q", Needs(prog.Spec), p.Runnable())
+			t.Errorf("it needs %q, and the pool has %v", Needs(prog.Spec), p.Runnable())
 		}
 
 		w := waketest.New(t, map[string]string{"/in": "x"})

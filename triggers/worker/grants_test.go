@@ -28,8 +28,8 @@ func TestPathsAreGrantedByUser(t *testing.T) {
 
 	runnable := p.Runnable()
 	for user, want := range map[uint32]bool{0: true, 1501: true, 1502: false} {
-		if Grants(runnable, GrantPath+dir, user) != want || !Grants(runnable, GrantPath+"/usr", user) {
-			t.Errorf("user %d, with %q", user, runnable)
+		if runnable.Gives(Grant{Kind: GrantPath, Name: dir}, user) != want || !runnable.Gives(Grant{Kind: GrantPath, Name: "/usr"}, user) {
+			t.Errorf("user %d, with %v", user, runnable)
 		}
 	}
 
@@ -38,9 +38,9 @@ func TestPathsAreGrantedByUser(t *testing.T) {
 	}
 	runnable = p.Runnable()
 	for user, isTold := range map[uint32]bool{0: true, 1501: true, 1502: false} {
-		why := GrantFailure(runnable, GrantPath+dir, user)
-		if Grants(runnable, GrantPath+dir, user) || strings.Contains(why, "does not have") != isTold {
-			t.Errorf("of the missing path, user %d learns %q, with %q", user, why, runnable)
+		why := runnable.Find(Grant{Kind: GrantPath, Name: dir}, user).Failure
+		if runnable.Gives(Grant{Kind: GrantPath, Name: dir}, user) || strings.Contains(why, "does not have") != isTold {
+			t.Errorf("of the missing path, user %d learns %q, with %v", user, why, runnable)
 		}
 	}
 }
@@ -55,7 +55,7 @@ func TestRunnableSaysWhyTheSandboxFails(t *testing.T) {
 	p.launcher.Load().Spawn = func(string, *os.ProcAttr) (*os.Process, error) { return nil, syscall.EACCES }
 
 	runnable := p.Runnable()
-	if Grants(runnable, "sh", 0) || !strings.Contains(SandboxFailure(runnable), "namespaces: permission denied") {
-		t.Errorf("got %q", runnable)
+	if runnable.Gives(Grant{Kind: GrantProgram, Name: "sh"}, 0) || !strings.Contains(runnable.SandboxFailure, "namespaces: permission denied") {
+		t.Errorf("got %v", runnable)
 	}
 }

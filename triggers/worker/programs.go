@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/wakefs/wakefs/triggers/command"
-	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -48,57 +47,15 @@ func (p *Programs) AllowDeclared(programs []string, paths map[string]string, use
 	return p.policy.AllowDeclared(command.Declared{Programs: programs, Paths: paths, Users: users})
 }
 
-// The beginnings of the grants for what scripts declare. NAME=FILE or a path follows.
-const (
-	GrantProgram = "--allow-run "
-	GrantPath    = "--run-path "
-)
-
-// The parts of a Sandbox, as Runnable and Needs name them. Each is the node's flag for it.
-const (
-	GrantLoopback = "--allow-loopback"
-	GrantFiles    = "--allow-run-files"
-	GrantScratch  = "--scratch DIR"
-)
-
-func (s Sandbox) grants() (list []string) {
+func (s Sandbox) grants() (list []Grant) {
 	if s.Loopback {
-		list = append(list, GrantLoopback)
+		list = append(list, Grant{Kind: GrantLoopback})
 	}
 	if s.Files {
-		list = append(list, GrantFiles)
+		list = append(list, Grant{Kind: GrantFiles})
 	}
 	if s.Scratch != "" {
-		list = append(list, GrantScratch)
-	}
-	return list
-}
-
-// Needs returns what Runnable must list for the programs of a script, apart from what TCP implies.
-func Needs(spec *script.Spec) []string {
-	list := slices.DeleteFunc(slices.Clone(spec.Run), script.IsProgramFile)
-	if len(list) < len(spec.Run) || spec.Compiled || spec.Image != nil {
-		list = append(list, GrantFiles)
-	}
-	for i, name := range list {
-		if file := spec.RunFiles[name]; file != "" {
-			list[i] = GrantProgram + name + "=" + file
-		}
-	}
-	for _, at := range spec.NodePaths {
-		list = append(list, GrantPath+at)
-	}
-	if spec.Build != nil {
-		list = append(list, grantOf(spec.Build))
-	}
-	if spec.Loopback {
-		list = append(list, GrantLoopback)
-	}
-	if spec.Scratch > 0 {
-		list = append(list, GrantScratch)
-	}
-	if spec.Image != nil {
-		list = append(list, ImageGrant(spec))
+		list = append(list, Grant{Kind: GrantScratch})
 	}
 	return list
 }
@@ -128,14 +85,14 @@ func (p *Programs) CheckPath(at string) error { return p.policy.CheckDeclared(at
 // ProgramStatus says whether a Pool can run programs.
 type ProgramStatus struct {
 	Allowed []string         // sorted
-	Extras  []string         // the Grant constants of what the sandbox can have
 	Missing map[string]error // those among them that cannot be started, and why
-	// Declared has the grants for what scripts may declare, each with the error that makes it
-	// unusable, or nil.
-	Declared map[string]error
-	Layers   []string // of their sandbox
-	Lacks    []string // layers that the machine does not provide, each with its consequence
-	Err      error    // why the sandbox does not work
+	Extras  []Grant          // what the sandbox can have
+	// Files and Paths have what scripts may declare, each with the error that makes it unusable, or
+	// nil. The keys of Files are NAME=FILE.
+	Files, Paths map[string]error
+	Layers       []string // of their sandbox
+	Lacks        []string // layers that the machine does not provide, each with its consequence
+	Err          error    // why the sandbox does not work
 }
 
 // launcher starts the programs of a Pool.
@@ -174,7 +131,7 @@ func (p *Pool) SetPrograms(programs *Programs) {
 // ProgramStatus tests the sandbox for programs if any is allowed, and looks for each.
 func (p *Pool) ProgramStatus() ProgramStatus {
 	l := p.launcher.Load()
-	st := ProgramStatus{Allowed: l.Policy.Names(), Missing: map[string]error{}, Declared: map[string]error{}}
+	st := ProgramStatus{Allowed: l.Policy.Names(), Missing: map[string]error{}}
 	if !l.Policy.AllowsAny() {
 		return st
 	}
@@ -184,12 +141,8 @@ func (p *Pool) ProgramStatus() ProgramStatus {
 			st.Missing[name] = err
 		}
 	}
-	for program, err := range l.Policy.ProgramFiles() {
-		st.Declared[GrantProgram+program] = err
-	}
-	for at, err := range l.Policy.Paths() {
-		st.Declared[GrantPath+at] = err
-	}
+	st.Files = l.Policy.ProgramFiles()
+	st.Paths = l.Policy.Paths()
 	st.Layers, st.Err = l.test.result(l.Probe, l.Policy.CheckShared)
 	if st.Err != nil {
 		return st
@@ -203,28 +156,41 @@ func (p *Pool) ProgramStatus() ProgramStatus {
 	return st
 }
 
-// Runnable returns the sorted names of the programs that scripts can run now, followed by the Grant
-// constants of what their sandbox can have. Grants and SandboxFailure read the list.
-func (p *Pool) Runnable() []string {
+// Runnable returns the grants for the programs that scripts can run now, and for their sandbox.
+func (p *Pool) Runnable() (gs Grants) {
 	st, policy := p.ProgramStatus(), p.launcher.Load().Policy
 	if st.Err != nil {
-		return []string{noSandbox + st.Err.Error()}
+		return Grants{SandboxFailure: st.Err.Error()}
 	}
 
+	for _, name := range st.Allowed {
+		if st.Missing[name] == nil {
+			gs.Add(Grant{Kind: GrantProgram, Name: name})
+		}
+	}
+	gs.Add(st.Extras...)
 	if policy.Files {
-		st.Extras = append(st.Extras, buildGrants()...)
+		gs.Add(buildGrants()...)
 	}
-	for _, grant := range slices.Sorted(maps.Keys(st.Declared)) {
-		if err := st.Declared[grant]; err != nil {
-			st.Extras = append(st.Extras, unusable+grant+"\n"+err.Error())
-		} else {
-			st.Extras = append(st.Extras, grant)
-		}
-		if users, ok := policy.UsersOf(strings.TrimPrefix(grant, GrantPath)); ok {
-			st.Extras = append(st.Extras, restrictions(grant, users)...)
-		}
+
+	for _, program := range slices.Sorted(maps.Keys(st.Files)) {
+		name, file, _ := strings.Cut(program, "=")
+		grant := Grant{Kind: GrantProgramFile, Name: name, File: file}
+		gs.List = append(gs.List, Granted{Grant: grant, Failure: textOf(st.Files[program])})
 	}
-	return slices.DeleteFunc(append(st.Allowed, st.Extras...), func(name string) bool { return st.Missing[name] != nil })
+	for _, at := range slices.Sorted(maps.Keys(st.Paths)) {
+		g := Granted{Grant: Grant{Kind: GrantPath, Name: at}, Failure: textOf(st.Paths[at])}
+		g.Users, g.Restricted = policy.UsersOf(at)
+		gs.List = append(gs.List, g)
+	}
+	return gs
+}
+
+func textOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
 }
 
 // programs are those that one invocation runs, one after the other. They share its budget with the

@@ -24,8 +24,8 @@ import (
 type Want struct {
 	Owner   fs.Cred
 	Image   script.Image
-	Scratch bool   // the function has scratch space
-	Grant   string // see worker.ImageGrant
+	Scratch bool // the function has scratch space
+	Grant   worker.Grant
 }
 
 func (w *Want) key() image.Key { return image.Key{Owner: w.Owner.UID, Digest: w.Image.Digest} }

@@ -9,6 +9,7 @@
 package imagekeeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +59,7 @@ type Keeper struct {
 // An id tells the wants apart that have one state.
 type id struct {
 	owner uint32
-	grant string
+	grant worker.Grant
 }
 
 // An entry is the state of one want. Run changes it under the lock.
@@ -87,9 +88,9 @@ func New(o Options) *Keeper {
 }
 
 // Runnable returns what the node adds to its grants.
-func (k *Keeper) Runnable() (list []string) {
+func (k *Keeper) Runnable() (gs worker.Grants) {
 	if !k.o.Allowed() {
-		return nil
+		return gs
 	}
 
 	k.mu.Lock()
@@ -97,10 +98,13 @@ func (k *Keeper) Runnable() (list []string) {
 	for i, e := range k.images {
 		s := e.state
 		s.Percent = int(min(99, 100*e.read.Load()/max(1, e.archive.Size)))
-		list = append(list, s.Entry(i.grant, i.owner))
+		gs.List = append(gs.List, s.Granted(i.grant, i.owner))
 	}
-	slices.Sort(list)
-	return append(list, worker.UnpacksImages)
+
+	slices.SortFunc(gs.List, func(a, b worker.Granted) int { // so that equal offers compare equal
+		return cmp.Or(cmp.Compare(a.String(), b.String()), slices.Compare(a.Users, b.Users))
+	})
+	return gs
 }
 
 // Look returns when Runnable reflects the present functions and archives, or ctx has ended.

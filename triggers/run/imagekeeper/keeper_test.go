@@ -39,7 +39,7 @@ type world struct {
 	gate     chan struct{} // if not nil, a read stops halfway until this is closed
 }
 
-const grant = worker.GrantImage + "x"
+var grant = worker.Grant{Kind: worker.GrantImage, Name: "x"}
 
 func inWorld(t *testing.T, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
@@ -131,7 +131,7 @@ func (w *world) expect(after time.Duration, state string, trees, reads int) {
 	time.Sleep(after)
 	synctest.Wait()
 
-	s, _ := worker.StateOfImage(w.keeper.Runnable(), grant, 0)
+	s := w.keeper.Runnable().StateOfImage(grant, 0)
 	got := fmt.Sprintf("ready=%t %d%% %s", s.IsReady, s.Percent, s.Failure)
 	onDisk, _ := filepath.Glob(w.dir + "/*")
 	w.mu.Lock()

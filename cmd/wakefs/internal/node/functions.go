@@ -24,7 +24,7 @@ type pool interface {
 	run.Pool
 	Layers() ([]string, error)
 	ProgramStatus() worker.ProgramStatus
-	Runnable() []string
+	Runnable() worker.Grants
 	HangingPaths() []string
 	ProbeImages(withScratch bool) error
 	SetPrograms(*worker.Programs)
@@ -152,7 +152,10 @@ func (n *Node) attention(ctx context.Context) ([]wake.Problem, error) {
 func (n *Node) programStatus() admin.Programs {
 	st := n.pool.ProgramStatus()
 	allowed := n.grants.Settings()
-	out := admin.Programs{Allowed: st.Allowed, Extras: st.Extras, TCP: allowed.TCP, Sandbox: st.Layers, Lacks: st.Lacks}
+	out := admin.Programs{Allowed: st.Allowed, TCP: allowed.TCP, Sandbox: st.Layers, Lacks: st.Lacks}
+	for _, extra := range st.Extras {
+		out.Extras = append(out.Extras, extra.Flag())
+	}
 	if st.Err != nil {
 		out.Error = st.Err.Error()
 	}
@@ -167,13 +170,13 @@ func (n *Node) programStatus() admin.Programs {
 	}
 	for _, program := range allowed.Programs {
 		out.Allowed = append(out.Allowed, program)
-		check(program, st.Declared[worker.GrantProgram+program])
+		check(program, st.Files[program])
 	}
 	for _, at := range slices.Sorted(maps.Keys(allowed.Paths)) {
-		check("programs that need "+at, st.Declared[worker.GrantPath+at])
+		check("programs that need "+at, st.Paths[at])
 	}
 	for _, at := range allowed.RunPath {
-		if err := st.Declared[worker.GrantPath+filepath.Clean(at)]; errors.Is(err, worker.ErrPathHangs) {
+		if err := st.Paths[filepath.Clean(at)]; errors.Is(err, worker.ErrPathHangs) {
 			check("programs that need "+at, err)
 		}
 	}

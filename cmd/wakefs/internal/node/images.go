@@ -32,4 +32,4 @@ func (n *Node) imagesChanged(ctx context.Context) {
 }
 
 // runnable returns all that this node grants functions at present.
-func (n *Node) runnable() []string { return append(n.pool.Runnable(), n.images.Runnable()...) }
+func (n *Node) runnable() worker.Grants { return n.pool.Runnable().With(n.images.Runnable()) }

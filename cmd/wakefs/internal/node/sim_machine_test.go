@@ -342,7 +342,13 @@ func (inProcess) HangingPaths() []string              { return nil }
 func (inProcess) ProgramStatus() worker.ProgramStatus { return worker.ProgramStatus{} }
 func (inProcess) SetPrograms(*worker.Programs)        {}
 func (inProcess) ProbeImages(bool) error              { return errors.ErrUnsupported }
-func (p inProcess) Runnable() []string                { return p.programs }
+
+func (p inProcess) Runnable() (gs worker.Grants) {
+	for _, name := range p.programs {
+		gs.Add(worker.Grant{Kind: worker.GrantProgram, Name: name})
+	}
+	return gs
+}
 
 func (p inProcess) InvokeBatch(ctx context.Context, prog *script.Program, events []wake.Event, attempt int,
 	budget wake.Budget, host worker.Host,

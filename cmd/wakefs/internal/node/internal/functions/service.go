@@ -31,6 +31,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/run/usage"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/watch"
+	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 // Options configure a Service. All are required.
@@ -57,7 +58,7 @@ type Options struct {
 	Output      *calllog.Log
 	Accounts    registry.Accounts
 	HTTP        *egress.Outbound
-	Runnable    func() []string // the programs that functions can run on this node
+	Runnable    func() worker.Grants // what this node gives to programs
 	Workers     int
 	Window      int
 	OwnerLimits []fs.Limit
