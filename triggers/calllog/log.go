@@ -4,9 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	iofs "io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -73,13 +71,7 @@ func OpenLog(path string) (*Log, error) {
 		return nil, err
 	}
 	l.file = &lumberjack.Logger{Filename: path, MaxSize: 32, MaxBackups: 3}
-
-	dir := filepath.Join(filepath.Dir(path), "by-function")
-	l.own = logstore.New(dir, ownFile, ownFiles)
-	if _, err := os.Stat(dir); errors.Is(err, iofs.ErrNotExist) {
-		// A full disk must not keep the node from starting. Trace says how far the outcomes reach.
-		_ = l.adoptShared()
-	}
+	l.own = logstore.New(filepath.Join(filepath.Dir(path), "by-function"), ownFile, ownFiles)
 	return l, nil
 }
 

@@ -1,6 +1,7 @@
 package calllog
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path"
@@ -148,7 +149,6 @@ func TestOutputPushesNothingElseOut(t *testing.T) {
 	}
 }
 
-// Trace also finds what an earlier release has logged.
 func TestTrace(t *testing.T) {
 	dir := t.TempDir()
 	lines := `{"time":"2026-01-01T00:00:00Z","trigger":"f","invocation":1,"path":"/earlier","result":"done"}
@@ -157,10 +157,14 @@ func TestTrace(t *testing.T) {
 {"trigger":"f","invocation":4,"path":"/a","result":"dead","error":"no"}
 {"trigger":"g","invocation":5,"path":"/c","result":"done"}
 `
-	must(t, os.WriteFile(path.Join(dir, "functions-2026-01-02T00-00-00.000.jsonl"), []byte(lines), 0o600))
 	l, err := OpenLog(path.Join(dir, "functions.jsonl"))
 	must(t, err)
 	defer l.Close()
+	for line := range strings.Lines(lines) {
+		e := funcapi.Entry{Time: time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)}
+		must(t, json.Unmarshal([]byte(line), &e))
+		must(t, l.Add(e))
+	}
 
 	for file, want := range map[string]uint64{"/a": 4, "/\xff\xfe": 3, "/earlier": 1} {
 		if trace, err := l.Trace("f", file); err != nil || trace.Last == nil || trace.Last.Invocation != want {

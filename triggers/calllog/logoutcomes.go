@@ -51,19 +51,6 @@ func followsOwnChange(e *funcapi.Entry) bool {
 	return isOwn && fs.ParseEventType(e.Event)&(fs.EventRemove|fs.EventRename|fs.EventAttrib) != 0
 }
 
-// adoptShared fills the functions' outcomes from the shared files of an earlier release.
-func (l *Log) adoptShared() (failure error) {
-	for _, name := range l.sharedFiles() {
-		err := eachLogged(name, func(e *funcapi.Entry) {
-			if failure == nil {
-				failure = l.writeOutcome(e)
-			}
-		})
-		failure = errors.Join(failure, unlessGone(err))
-	}
-	return failure
-}
-
 // Trace looks for a file among a function's outcomes. It reads no other file of the log.
 func (l *Log) Trace(trigger, path string) (t funcapi.Trace, err error) {
 	asLogged := string([]rune(path)) // JSON replaces each byte that is not UTF-8

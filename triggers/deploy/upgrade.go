@@ -53,8 +53,7 @@ func (d *Deployer) upgrade(ctx context.Context, registered []fs.Trigger) (upgrad
 	return upgraded, nil
 }
 
-// describeUnits adds what an earlier release has left out of a registration, or has dropped from
-// it.
+// describeUnits adds what release 0.7.0 and earlier ones have left out of a registration.
 func (d *Deployer) describeUnits(ctx context.Context, t *fs.Trigger) error {
 	src, err := d.c.Meta().TriggerSource(ctx, t.Name, t.Version)
 	if err != nil {

@@ -57,10 +57,6 @@ func (s Sample) moduleFiles() map[string]string {
 	return files
 }
 
-// Watched is the parameter that names the folder which a sample watches. It is the first one. A
-// sample that watches no folder begins with the one that it fills.
-const Watched = "In"
-
 // folders has the Folders of each sample, the watched one first.
 var folders = map[string]string{
 	"thumbnail": "/photos", "csv2json": "/inbox /outbox", "checksum": "/data", "chargeback": "/chargeback",

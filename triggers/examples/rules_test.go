@@ -27,7 +27,7 @@ func specOf(t *testing.T, name string) *script.Spec {
 func TestSamplesAreConfinedAndDescribed(t *testing.T) {
 	for _, s := range All() {
 		spec := specOf(t, s.Name)
-		first := Watched
+		first := "In"
 		if s.Name == "fetch" { // it watches a server
 			first = "Out"
 		}

@@ -60,17 +60,8 @@ func (s Sandbox) grants() (list []Grant) {
 	return list
 }
 
-// Exposes returns the path through which programs could read some of dir, or "" if there is none.
-// It returns dir itself if it cannot tell.
-func (p *Programs) Exposes(dir string) string {
-	shown, err := p.Exposure(dir)
-	if err != nil {
-		return dir
-	}
-	return shown
-}
-
-// Exposure is like Exposes, but returns ErrPathHangs if it cannot tell.
+// Exposure returns the path through which programs could read some of dir, or "" if there is none.
+// It returns ErrPathHangs if it cannot tell.
 func (p *Programs) Exposure(dir string) (string, error) { return p.policy.Exposes(dir) }
 
 // CheckProgram returns why a script that declares paths could not start an allowed program, which

@@ -11,7 +11,7 @@ func isASCII(s string) bool {
 }
 
 // withASCIIDomain returns an address whose domain is in its xn-- form. It does not normalize the
-// domain: package idna would, but our part of a compiled function imports no other module.
+// domain: package idna would, but it is in a module that an offline build of a function may lack.
 func withASCIIDomain(address string) string {
 	at := strings.LastIndexByte(address, '@') + 1
 	labels := strings.Split(address[at:], ".")
