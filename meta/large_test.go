@@ -49,15 +49,14 @@ func TestTooLargeTxIsRefused(t *testing.T) {
 	smallLog := func(o *Options) { o.maxTxBytes = 6 << 20 }
 	smallMemory := func(o *Options) { o.TxMemory = 24 << 20 }
 	for name, c := range map[string]struct {
-		nodes   int
-		limit   func(*Options)
-		onlyOn  string // a node that does not lead
-		refuses bool
+		nodes  int
+		limit  func(*Options)
+		onlyOn string // a node that does not lead
 	}{
-		"log of a cluster":                  {3, smallLog, "", true},
-		"log of one node, which has the Tx": {1, smallLog, "", false},
-		"memory of one node":                {1, smallMemory, "", true},
-		"memory of a follower":              {2, smallMemory, "n2", true},
+		"log of a cluster":     {3, smallLog, ""},
+		"log of one node":      {1, smallLog, ""},
+		"memory of one node":   {1, smallMemory, ""},
+		"memory of a follower": {2, smallMemory, "n2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			testkit.Simulate(t, func(t *testing.T) {
@@ -76,12 +75,12 @@ func TestTooLargeTxIsRefused(t *testing.T) {
 				table := inlineTable(t, m)
 
 				_, err := m.Propose(t.Context(), copies(t, m, table, "large", 8), fs.Committed)
-				if refused := fs.KindOf(err) == fs.KindTooBig; refused != c.refuses || !refused && err != nil {
+				if fs.KindOf(err) != fs.KindTooBig {
 					t.Fatalf("eight copies: %v", err)
 				}
 				mustPropose(t, m, copies(t, m, table, "small", 5).Ops...)
 				g.converged()
-				if all := names(t, m); slices.Contains(all, "large0") == c.refuses || !slices.Contains(all, "small4") {
+				if all := names(t, m); slices.Contains(all, "large0") || !slices.Contains(all, "small4") {
 					t.Errorf("the files are %q", all)
 				}
 			})
