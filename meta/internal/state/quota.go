@@ -344,7 +344,7 @@ func QuotasOf(r kv.Reader, ino fs.Ino) (list []Quota, err error) {
 		return nil, wrapErr("quotas", "", err)
 	}
 	from := []fs.Ino{ino}
-	if n.linked() && c.Format >= FormatIndexed {
+	if n.linked() {
 		from, err = foldersOfInode(r, n)
 	}
 	if err != nil {
