@@ -1,7 +1,8 @@
 package fs
 
 // When an arrival ends for good and its file still exists, the same Tx records how. These records,
-// the queue and the rules together say what has become of each file; see meta/internal/state/outcomes.go.
+// the queue and the rules together say what has become of each file; see
+// meta/internal/state/outcome.go.
 
 // A FileState says what has become of a file at one function. The values appear in JSON.
 type FileState string

@@ -8,8 +8,8 @@
 //	                     A directory above the folder has made-up attributes, and one entry.
 //	Path                 The inode is inside. It passes over the hard links outside.
 //	Propose              The Tx gets the user, the node's time, Check and Within. Its errors have
-//	                     no details, and its size is limited. meta/internal/state/confined.go has the
-//	                     rules of Within. A symbolic link is marked, so no function follows it.
+//	                     no details, and its size is limited. Package state has the rules of Within.
+//	                     A symbolic link is marked, so no function follows it.
 //	a lock               The file is inside or open. Giving one up is always allowed.
 //	Changes              It has inode numbers, and no names.
 //	Recalls              It has only the names that the session has read or made.
@@ -18,8 +18,8 @@
 //	StatFS, ClusterMap   They are as for any mount.
 //	all others           They are refused.
 //
-// meta/internal/state/within.go says what is inside. File data does not pass through this package; see
-// fs.StripeProxy. A Session serves one request, and has no locks. Seen outlasts it.
+// meta/internal/state/token_within.go says what is inside. File data does not pass through this
+// package; see fs.StripeProxy. A Session serves one request, and has no locks. Seen outlasts it.
 package confine
 
 import (

@@ -5,52 +5,26 @@
 // same order therefore produce byte-identical views on every node, in a test, and in a function's
 // sandbox. POSIX semantics are implemented here and nowhere else.
 //
-// Read it in this order:
+// The prefix of a file's name is its subject. Read the subjects in this order, and begin each with
+// the file that is named here:
 //
-//   - keys.go, record.go, store.go: the key layout, the stored records, and access to them
-//   - apply.go, context.go, table.go: Machine, which applies a Tx atomically and exactly once
-//   - inodes.go, namespace.go, rename.go, setattr.go, xattr.go: operations on names and inodes
-//   - objects.go: the operations of S3
-//   - extents.go, stripes.go, latecommit.go: operations on file data, and the life cycle of stripes
-//   - uses.go, fill.go, census.go, move.go: the indexes of stripes, and emptying a stripe
-//   - inline.go: finding inline data, and moving it into a stripe
-//   - upgrade.go: building those indexes
-//   - access.go, passages.go: permissions and ACLs, and a guest's way through closed directories
-//   - within.go, confined*.go, subtrees.go: the folder of a token, and the rules for its Txs
-//   - events.go, callevents.go: the events of a Tx (txEvents)
-//   - matcher.go, globs.go: the triggers that get them
-//   - triggers.go, queue.go, debounce.go, calls.go: triggers and their invocations (txQueue)
-//   - postponed.go: the deletion of a file whose arrival a batch has postponed
-//   - revoke.go, heirs.go, loops.go: revoked versions, renamed functions, and recursion
-//   - units.go, mates.go, quiet.go: files with their mates, and folders that go quiet
-//   - handled.go, foldersteps.go: the notes about such a folder after and between its calls
-//   - doubtful.go, strays.go: names that may be temporary
-//   - outcomes.go, ledger.go, sentpaths.go: the records of how each arrival has ended
-//   - callends.go, otherends.go, recordsfollow.go: making those records, and keeping them true
-//   - filestates.go, filewalk.go, folderwalk.go, queueindex.go: what has become of each file
-//   - inquiry.go, rejections.go: the file that was sent to a path, and the rejected ones
-//   - folders.go, carried.go, guard.go: the events of folders that move
-//   - visible.go, closed.go: the events that a trigger's owner may see, and folders that open
-//   - service.go: sessions, ID allocation, chunk servers and placement groups
-//   - members.go, notes.go: the admitted machines, and notes
-//   - openfiles.go, held.go, released.go, presence.go: the files that mounts have open
-//   - unfinished.go: the files whose writers have broken off
-//   - images.go, holds.go: before-images, and the snapshots and undo records that hold them
-//   - purge.go, superseded.go: deleting those of one inode for good, and records of former versions
-//   - scratch.go, undo.go, undofolders.go: making undo records, and taking their Txs back (txUndo)
-//   - undoimages.go, undospans.go: the before-images and byte ranges that an undo restores
-//   - undopieces.go, xattrsteps.go: undos that are too large for one Tx
-//   - undonames.go, holdtrailer.go: the age of a name that an undo gave back
-//   - undorights.go, barriers.go: what an undo or a copy from the past must not open
-//   - undoorigins.go, undoagain.go: the origin of a call's results, and queuing its events again
-//   - owners.go: the user and group IDs that are in use
-//   - gaps.go: what history has lost
-//   - past.go, trash*.go, deletion.go: the read-only tree below fs.PastIno
-//   - rights.go: access control for that tree; replace.go: files that take the place of others
-//   - quota.go: limits of directories
-//   - read.go, readqueue.go, prefetch.go: reads, on any kv.Reader
-//   - earlier.go, adopt.go: finding data in an earlier state, and making a file system of a copy
-//   - check*.go, repair.go: checking the invariants, and restoring them (txRepair)
+//   - record (record_keys.go): the key layout, the stored records, and access to them
+//   - tx (tx_apply.go): Machine, which applies a Tx atomically and exactly once
+//   - tree (tree_namespace.go): operations on names and inodes, S3's too; permissions and quotas
+//   - data (data_extents.go): operations on file data; the life cycle of stripes, and their indexes
+//   - service (service.go): sessions, ID allocation, chunk servers, admitted machines and notes
+//   - open (open_files.go): the files that mounts have open, or whose writers have broken off
+//   - token (token_within.go): the folder of a token, and the rules for its Txs
+//   - event (event.go): the events of a Tx (txEvents), of moved folders, and who may see them
+//   - queue (queue.go): triggers and their invocations (txQueue)
+//   - unit (unit.go): files with their mates, and folders that go quiet
+//   - outcome (outcome.go): how each arrival has ended, and what has become of each file
+//   - history (history_images.go): before-images, and the snapshots and undo records that hold them
+//   - undo (undo.go): taking a Tx back (txUndo)
+//   - past (past.go): the read-only tree below fs.PastIno, with the trash, and its access control
+//   - read (read.go): reads, on any kv.Reader
+//   - check (check.go): checking the invariants, and restoring them (txRepair)
+//   - format (format_raise.go): raising the state of an earlier release
 //
 // Invariants:
 //
@@ -62,8 +36,8 @@
 //     before-images. A stripe with Live 0 is in the dead index; any other with missing shards is in
 //     the missing index.
 //   - Every before-image is filed under one hold, which sees it or has been released.
-//   - In format 5, there is one use for each extent and before-image in a stripe, and the fill
-//     index and the census match the stripes.
+//   - There is one use for each extent and before-image in a stripe, and the fill index and
+//     the census match the stripes.
 //   - The counters equal the actual counts.
 //
 // # History

@@ -11,8 +11,9 @@ import (
 // How a change becomes invocations
 //
 // An operation records an event for each path that it changes (the emit methods). At the end of the
-// Tx, finish offers each event to each trigger. One that subscribes to it (matcher.go), and whose
-// owner may see it (visible.go, closed.go), gets an invocation in the same Tx (queue.go).
+// Tx, finish offers each event to each trigger. One that subscribes to it (event_matcher.go), and
+// whose owner may see it (event_visible.go, event_closed.go), gets an invocation in the same Tx
+// (queue.go).
 //
 // A folder's files are too many for one Tx. Take /a with the file x, which is moved to /b and then
 // to /c, and a trigger that subscribes to renames and arrivals everywhere, with "folder":
@@ -20,21 +21,21 @@ import (
 //  1. The first move queues the rename of the folder, and one invocation of type EventFolder that
 //     stands for its contents.
 //
-//  2. The leader expands that invocation, a batch of entries in each Tx (folders.go). x gets a
-//     rename from /a/x to /b/x, and arrives at /b/x.
+//  2. The leader expands that invocation, a batch of entries in each Tx (event_folders.go). x
+//     gets a rename from /a/x to /b/x, and arrives at /b/x.
 //
-//  3. Until the expansion has ended, the leader lets no other Tx change the folder (guard.go). The
-//     second move waits, and then takes the same steps. So x has the events that it would have had
-//     by itself, in that order.
+//  3. Until the expansion has ended, the leader lets no other Tx change the folder
+//     (event_guard.go). The second move waits, and then takes the same steps. So x has the events
+//     that it would have had by itself, in that order.
 //
-// A function's Tx can make both moves at once, so that nobody sees /b (carried.go):
+// A function's Tx can make both moves at once, so that nobody sees /b (event_carried.go):
 //
 //  4. Each move queues its EventFolder, and both are expanded at /c. x gets two renames, from /a/x
 //     and from /b/x, both to /c/x. It arrives once, with the last move.
 //
 //  5. An expansion reports only the names that are older than the Tx and still in place. If the Tx
 //     also removes or renames x, it records the part of x in the moves itself, before that change.
-//     If it creates a file, that has events only at its final path (callevents.go).
+//     If it creates a file, that has events only at its final path (event_calls.go).
 
 // txEvents collects the events of a Tx, and queues the invocations that they cause.
 type txEvents struct {
@@ -49,7 +50,7 @@ type txEvents struct {
 	loop    loop
 	causes  causes
 	asked   compiled          // by the last call of mayKnow
-	heads   map[unitHead]bool // see units.go
+	heads   map[unitHead]bool // see unit.go
 }
 
 // causes counts the invocations that a Tx completes or expands.
@@ -110,11 +111,11 @@ type event struct {
 	like          *fs.Event // the event that this one stands for, whose pass and lane it keeps
 	settlesFrom   int64     // when its settle time began, if not with the Tx
 
-	// For names below a folder that the Tx has moved; see carried.go.
+	// For names below a folder that the Tx has moved; see event_carried.go.
 	via     *event // the folder event that this one is a part of
 	standIn *event // an arrival that stands for this one, for the triggers that get it
 
-	// For restricted triggers; see visible.go.
+	// For restricted triggers; see event_visible.go.
 	folders, oldFolders []*inode // the directories on path and oldPath, root first
 	before              *fs.Attr // previous attributes of a folder that may have become accessible
 }

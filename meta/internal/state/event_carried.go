@@ -7,10 +7,10 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// The expansion of a moved folder (folders.go) reports the names that are older than the move's Tx
-// and still in place. A function's Tx may change other names below a folder that it moves. It
-// reports their part in the move itself, as if each of its steps had been expanded at once: when a
-// name leaves, and at its end for the names that it had put there before the move.
+// The expansion of a moved folder (event_folders.go) reports the names that are older than the
+// move's Tx and still in place. A function's Tx may change other names below a folder that it
+// moves. It reports their part in the move itself, as if each of its steps had been expanded at
+// once: when a name leaves, and at its end for the names that it had put there before the move.
 
 // A folderMove is the event of a folder that the Tx has moved.
 type folderMove struct {

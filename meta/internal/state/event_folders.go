@@ -13,9 +13,9 @@ import (
 // invocation for each subfolder among them, and one for the remaining entries. The expansion is
 // thus incremental, happens exactly once, and resumes after a restart.
 //
-// The leader lets no other Tx change the folder meanwhile (guard.go). If Txs are numbered, the
-// expansion leaves out the names that the move's own Tx has written (carried.go), and those that a
-// leader of release 0.4.0 admitted before this release took over.
+// The leader lets no other Tx change the folder meanwhile (event_guard.go). If Txs are numbered,
+// the expansion leaves out the names that the move's own Tx has written (event_carried.go), and
+// those that a leader of release 0.4.0 admitted before this release took over.
 
 // watchesBelow reports whether a rule for folder events may match a file below one of the paths.
 func (w *subscriber) watchesBelow(paths ...string) bool {
@@ -175,7 +175,7 @@ func (ev *txEvents) typesOwed(w *subscriber, e *event, named fs.TxNum) []fs.Even
 		return nil
 	case of.Until != 0 && named >= of.Until:
 		// The name has events of its own. Those of a folder do not always extend to its contents.
-		byTheMove := named == of.Until && of.OldPath != "" // see carried.go
+		byTheMove := named == of.Until && of.OldPath != "" // see event_carried.go
 		if n.IsDir() && !byTheMove && !w.followsFolder(e) {
 			return []fs.EventType{fs.EventFolder}
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
-// This file has what the leader needs to keep a Tx from overtaking an expansion (folders.go).
+// This file has what the leader needs to keep a Tx from overtaking an expansion (event_folders.go).
 
 // unfoldedNote holds an invocation ID below which no folder event is pending, so that a new leader
 // need not read a long queue. It is raised after every unfoldedEvery invocations.

@@ -14,8 +14,8 @@ import (
 //
 // To such a trigger, a file that moves out of view is removed, and one that moves into view is
 // created. The files in a folder arrive when the folder becomes accessible to the owner, unless
-// they had arrived before it closed (closed.go). That is needed because cp -a and tar keep a folder
-// private while they fill it.
+// they had arrived before it closed (event_closed.go). That is needed because cp -a and tar keep a
+// folder private while they fill it.
 
 // near reports whether a rule that includes all of types could match the path or something below
 // it.
@@ -152,7 +152,7 @@ func (ev *txEvents) emitOpened(dir *inode) error {
 }
 
 // openedFor returns a folder's event if the change made the folder accessible to the trigger's
-// owner. It keeps the folder's mark up to date; see closed.go.
+// owner. It keeps the folder's mark up to date; see event_closed.go.
 func (ev *txEvents) openedFor(w *subscriber, e *event) (*event, error) {
 	was, err := ev.wasOpen(w, e.before)
 	if err != nil {

@@ -57,7 +57,7 @@ type Hold struct {
 	// Letters is the first of the dead letters that stand for Calls, or 0; see fs.Undo.Replay.
 	Letters fs.InvocationID
 
-	// See undopieces.go.
+	// See undo_pieces.go.
 	cursor cursor  // of the undo of this record
 	piece  pieceOf // of an undo: what it took back of Undoes
 }
@@ -117,7 +117,7 @@ type Step struct {
 
 	dir, oldDir fs.Ino // of Path and OldPath
 	quota       limits // of a directory that was removed; from format 5 on
-	named       birth  // of the name that it took away; see undonames.go
+	named       birth  // of the name that it took away; see undo_names.go
 }
 
 func (s *Step) at() nameIn   { return nameIn{s.dir, lastName(s.Path)} }

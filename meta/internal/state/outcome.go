@@ -10,13 +10,13 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
-// When an arrival ends for good, the same Tx records how (callends.go, otherends.go). filestates.go
-// compares these records with the rules.
+// When an arrival ends for good, the same Tx records how (outcome_callends.go,
+// outcome_otherends.go). outcome_filestates.go compares these records with the rules.
 //
-// An inode has one key, with an entry for each ledger (ledger.go), and for each of its hard links.
-// So the record follows the file through moves and into the trash. A field of the inode or an xattr
-// would cause before-images. Writing a record changes no version, causes no event and adds no
-// precondition, so it cannot make a call conflict.
+// An inode has one key, with an entry for each ledger (outcome_ledger.go), and for each of its hard
+// links. So the record follows the file through moves and into the trash. A field of the inode or
+// an xattr would cause before-images. Writing a record changes no version, causes no event and adds
+// no precondition, so it cannot make a call conflict.
 //
 // An arrival that a later one supersedes records nothing. If that was wrong, its file shows as
 // missing.

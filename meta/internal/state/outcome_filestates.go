@@ -9,8 +9,8 @@ import (
 )
 
 // This file decides the state of one name of a file at one function. Every command and page gets it
-// from here; filewalk.go, folderwalk.go and inquiry.go find the files. The first row that fits
-// decides:
+// from here; outcome_filewalk.go, outcome_folderwalk.go and outcome_inquiry.go find the files. The
+// first row that fits decides:
 //
 //	waiting                  an arrival is queued, or the expansion of a folder above it
 //	failed                   it has a dead letter, and no later call has handled its content
@@ -91,7 +91,7 @@ type place struct {
 	moved    *fs.Invocation // the pending expansion of this folder, or of one above it
 }
 
-// finds reports whether a function's owner can find a path in the folder; see visible.go.
+// finds reports whether a function's owner can find a path in the folder; see event_visible.go.
 func (in *place) finds(f *audited, path string) bool {
 	return in.mayEnter && (in.mayList || f.spells(path))
 }

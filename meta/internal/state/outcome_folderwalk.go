@@ -16,7 +16,7 @@ type FolderQuery struct {
 	// that a function cannot see a file.
 	Reader *fs.Cred
 	// Heads makes each of Names stand for the file that was last sent to its path, wherever that is
-	// now, and for the unit of which it is a part; see inquiry.go.
+	// now, and for the unit of which it is a part; see outcome_inquiry.go.
 	Heads bool
 
 	// These are for a query without Names.

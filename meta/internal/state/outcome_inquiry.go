@@ -15,7 +15,7 @@ import (
 //  1. the file at the path;
 //  2. the head of a unit of which the path is a part;
 //  3. if the path has no file, the one that last arrived there or at its head, wherever it is now;
-//  4. if that has been deleted, its events, and else the record of its path (sentpaths.go).
+//  4. if that has been deleted, its events, and else the record of its path (outcome_sentpaths.go).
 type inquiry struct {
 	*folderWalk
 	at     map[string][]fs.Outcome // of all functions, by path

@@ -9,7 +9,7 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
-// A ledger is an unbroken series of one function's outcomes (outcomes.go). It is stored after the
+// A ledger is an unbroken series of one function's outcomes (outcome.go). It is stored after the
 // function's counters. Release 0.8.0 recorded no outcomes, and dropped the ledger with its
 // first change to those counters. So a gap reveals itself: the function's files are then unknown, not
 // missing.
@@ -27,7 +27,8 @@ type ledger struct {
 
 	// Release 0.9.0 did not store the rest.
 
-	// series tells the valid records of sentpaths.go from those that precede a gap. 0: none is valid.
+	// series tells the valid records of outcome_sentpaths.go from those that precede a gap. 0: none
+	// is valid.
 	series fs.InvocationID
 	sent   uint64 // how many of those records were made
 	// row has the last rejected files, newest first. 0 stands for one that its call has deleted.

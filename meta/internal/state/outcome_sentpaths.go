@@ -11,7 +11,7 @@ import (
 
 // A sender knows only the path to which it has sent a file, and a call may move or delete that
 // file. So the end of an arrival also leaves a record under its path, which leads to the file
-// (inquiry.go). A ring of further keys bounds their number.
+// (outcome_inquiry.go). A ring of further keys bounds their number.
 
 // sentRing is how many paths are remembered for a function.
 const sentRing = 10_000

@@ -9,7 +9,7 @@ import (
 
 // The tree below fs.PastIno has inode numbers of its own, so the protocol, the client and the
 // kernel treat it like any other. A snapshot's inodes have their present numbers in the snapshot's
-// slot. Those of the trash are the IDs of its items; see trash.go.
+// slot. Those of the trash are the IDs of its items; see past_trash.go.
 
 // pastInode is an inode in the past.
 type pastInode struct {

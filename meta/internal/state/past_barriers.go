@@ -8,7 +8,7 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
-// This file turns the rights of rights.go into barriers for acl.Confine.
+// This file turns the rights of past_rights.go into barriers for acl.Confine.
 
 func (x *rights) barrier() (b acl.Barrier, err error) {
 	var list acl.List

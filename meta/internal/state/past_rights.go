@@ -15,7 +15,7 @@ import (
 //   - those that it has now, or had when it was deleted
 //   - if it has moved to another directory, search permission on the way there
 //   - if it was replaced by another file of its owner, as editors save, those of the newest file of
-//     that series; see replace.go
+//     that series; see history_replace.go
 //   - if it was shared and has been deleted, more than a passage through its directory
 //
 // The last permissions of a reaped inode are those of its newest before-image. If they are not, the

@@ -17,8 +17,8 @@ import (
 // such state of a file is an item, whose ID is its inode number. So is each folder on the way to
 // it.
 //
-// A folder lists all of these states; trashnames.go says under which names. The ctime of a file is
-// the time of its undo record.
+// A folder lists all of these states; past_trashnames.go says under which names. The ctime of a
+// file is the time of its undo record.
 //
 // A folder stands for one directory with one set of permissions. If another directory takes its
 // name, or its permissions change, the folder is superseded and listed as NAME~ID. What was private

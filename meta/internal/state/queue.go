@@ -4,7 +4,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// txQueue is the part of a Tx that changes triggers (triggers.go) and their invocations.
+// txQueue is the part of a Tx that changes triggers (queue_triggers.go) and their invocations.
 type txQueue struct {
 	*txContext
 	tree  txTree

@@ -59,7 +59,7 @@ type inodeHistory struct {
 	// that Name is another hard link than the one that was renamed last.
 	Former string
 	// Series is the first of the files that this one has replaced in turn, or 0. ReplacedAs is the
-	// name at which the next one has replaced it. See replace.go.
+	// name at which the next one has replaced it. See history_replace.go.
 	Series     fs.Ino
 	ReplacedAs string
 }

@@ -18,7 +18,7 @@ const (
 	tagStripe     = 's' // stripe → stripe
 	tagDead       = 'D' // stripe → time of death in ns; nothing if an early release wrote it
 	tagMissing    = 'M' // stripe → nothing
-	tagOrphan     = 'o' // ino → the folders with a token that it was in; see within.go
+	tagOrphan     = 'o' // ino → the folders with a token that it was in; see token_within.go
 	tagSession    = 'S' // session → session
 	tagHeld       = 'h' // session, ino → previous path or nothing; a file open for writing
 	tagDone       = 'w' // session, seq modulo window → seq, result

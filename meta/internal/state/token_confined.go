@@ -8,8 +8,8 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
-// This file has the rules for a Tx with fs.Tx.Within. No log holds such a Tx. confinedopen.go has
-// the rules for open files, confinedlinks.go for hard links, and confinedcommit.go for times and
+// This file has the rules for a Tx with fs.Tx.Within. No log holds such a Tx. token_open.go has
+// the rules for open files, token_links.go for hard links, and token_commit.go for times and
 // stripes.
 
 // namedInodes returns the existing inodes that an operation names. It returns false for all

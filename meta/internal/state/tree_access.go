@@ -15,7 +15,7 @@ const (
 
 // Access checks an inode's mode bits and ACL as Linux does, including root's privileges. mask
 // combines MayRead, MayWrite and MayExec. attr must have been read from r. It returns KindAccess if
-// access is denied. An inode in the past needs more; see rights.go.
+// access is denied. An inode in the past needs more; see past_rights.go.
 func Access(r kv.Reader, attr *fs.Attr, cred *fs.Cred, mask uint32) error {
 	if attr.Ino.IsPast() {
 		return wrapErr("access", "", accessPast(r, attr.Ino, cred, mask))

@@ -14,7 +14,7 @@ import (
 // file ends with the ranges in which the Tx changed it. They are ranges of bytes, and so stay true
 // when the data is moved or its extents are merged. Without them, an undo compares the whole file.
 //
-// They are not in the undo record, whose size must not change; see holdtrailer.go.
+// They are not in the undo record, whose size must not change; see history_holdtrailer.go.
 
 // span is the range [off, end) of a file.
 type span struct{ off, end int64 }

@@ -6,13 +6,13 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// A unit is what one call handles: a file with its mates (mates.go), or a folder that has gone
-// quiet (quiet.go). One rule serves both: a change to a part is an arrival of the unit's head,
+// A unit is what one call handles: a file with its mates (unit_mates.go), or a folder that has gone
+// quiet (unit_quiet.go). One rule serves both: a change to a part is an arrival of the unit's head,
 // which is the file that the rule matches, or the folder. That arrival is an ordinary one, so it
 // restarts the settle time, supersedes the head's earlier arrivals, and outlasts a leader.
 //
 // A trigger's own changes concern none of its units. A file that has nearly woken a trigger is
-// recorded for a person (strays.go).
+// recorded for a person (unit_strays.go).
 
 // A unitHead identifies a head that has arrived in this Tx.
 type unitHead struct {

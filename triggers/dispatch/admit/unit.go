@@ -12,7 +12,7 @@ import (
 )
 
 // This file judges the rest of a unit: the mates of a file, or the files of a quiet folder. A
-// change to one of them has queued a later arrival of the same path (meta/internal/state/units.go).
+// change to one of them has queued a later arrival of the same path (meta/internal/state/unit.go).
 
 // maxNotes bounds the lines about one unit in the log of its call.
 const maxNotes = 5

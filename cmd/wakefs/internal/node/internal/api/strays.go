@@ -14,7 +14,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// This file lists the files that have nearly woken a function; see meta/internal/state/strays.go.
+// This file lists the files that have nearly woken a function; see
+// meta/internal/state/unit_strays.go.
 
 const (
 	// strayAge is how long a file must stay before it is listed. Until then, the rest of its
