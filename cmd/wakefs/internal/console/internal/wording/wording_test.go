@@ -125,9 +125,9 @@ func TestOf(t *testing.T) {
 			"there is no space left for /a: the disks are full; ask an administrator",
 		},
 		{
-			fs.Errorf("", fs.KindUnsupported, "", sources.find(t, "this needs metadata format %d; run").Error(), 5),
-			"this needs metadata format 5; run `wakefs upgrade`",
-			"this needs metadata format 5; ask an administrator",
+			fs.E("", fs.KindCorrupt, "", sources.find(t, "its uses differ from its live bytes; run")),
+			"its uses differ from its live bytes; run `wakefs fsck --repair`",
+			"its uses differ from its live bytes; ask an administrator",
 		},
 		{
 			refusalOf(t, funcapi.Install),
