@@ -16,6 +16,8 @@ func TestRollingUpgrade(t *testing.T) {
 	old := buildRelease(t, newestRelease)
 	upgradeUnderLoad(t, newestRelease, old)
 	t.Run("compiled", func(t *testing.T) { upgradeWithBuild(t, old) })
+	// The first upgraded node that leads must raise the format, beside nodes of the release.
+	t.Run("format 4", func(t *testing.T) { upgradeUnderLoad(t, beforeFormat5, old) })
 }
 
 // TestGoingBackWithOffsiteCopy lets the previous release and this version take turns on one file
