@@ -314,8 +314,8 @@ type SpeculateOptions struct {
 // something that was read has changed, or with an operation's error if the operation no longer
 // applies.
 //
-// A Speculation is not safe for concurrent use. Locks, KeepAlive, Changes, Speculate and the reads of
-// an ObjectReader return KindUnsupported.
+// A Speculation is not safe for concurrent use. Locks, KeepAlive, Changes, Speculate, Walk and Keys
+// return KindUnsupported.
 type Speculation interface {
 	Meta
 	// Tx returns the preconditions and operations so far. The caller may append operations (an

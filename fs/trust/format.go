@@ -12,8 +12,8 @@ var errEarlierRelease = fs.E("join", fs.KindUnsupported, "",
 // knownFormat is the metadata format that this release serves, as in meta.NewestFormat.
 const knownFormat = 5
 
-// checkFormat returns KindUnsupported if the node that sent q cannot serve the metadata. Such a node
-// would store data and count as a member, but never get a replica.
+// checkFormat returns KindUnsupported if the node that sent q cannot serve the metadata. Such a
+// node would store data and count as a member, but never get a replica.
 func checkFormat(q *Request) error {
 	if q.Format >= knownFormat {
 		return nil

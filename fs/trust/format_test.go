@@ -1,6 +1,7 @@
 package trust
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -28,6 +29,25 @@ func TestEarlierReleaseCannotJoinNewFormat(t *testing.T) {
 		t.Errorf("the request of release 0.3.0: %v", err)
 	}
 	if _, err := JoinNode(t.Context(), disk.NewMem(), n.addr, token, "new", func() error { return nil }); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestEarlierMountIsNotAdmitted(t *testing.T) {
+	n := startNode(t, t.TempDir(), false)
+	token, _, err := n.Token(t.Context(), fs.MountMember, time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	parsed, err := parse(token)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = parsed.redeem(t.Context(), n.addr, Request{Name: "old", Key: []byte("a key")})
+	if fs.KindOf(err) != fs.KindUnsupported || !strings.Contains(err.Error(), "upgrade the mount") {
+		t.Errorf("the request of release 0.5.0: %v", err)
+	}
+	if _, err := Join(t.Context(), t.TempDir(), n.addr, token, "new"); err != nil {
 		t.Error(err)
 	}
 }

@@ -35,7 +35,7 @@ func dialUnchecked(ctx context.Context, dial Dialer, addr string, class Class) (
 	return nc, release, nil
 }
 
-// exchangePreambles sends the preamble on a new connection, and returns the release in the response.
+// exchangePreambles sends the preamble on a new connection, and returns the peer's release.
 func exchangePreambles(ctx context.Context, nc net.Conn, class Class) (Release, error) {
 	if t, ok := ctx.Deadline(); ok {
 		if err := nc.SetDeadline(t); err != nil {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 )
 
-// ReleaseVersion is the version number of this source tree. Every other form of it is derived from here.
+// ReleaseVersion is the version number of this source tree. All other forms derive from it.
 const ReleaseVersion = "0.11.0-dev"
 
 // A Release is the N of a version number 0.N.P. Nodes and mounts work with those of the previous

@@ -102,7 +102,7 @@ func (c *serverConn) noteSilence(class Class) error {
 	return refusal
 }
 
-// checkSilentCaller calls a silent peer back, once for each address that is listed for it as a node.
+// checkSilentCaller calls a silent peer back, if it is a node, once for each of its addresses.
 func (c *serverConn) checkSilentCaller() (joins bool, refusal error) {
 	addr := c.peer.NodeAddr()
 	s := c.silent

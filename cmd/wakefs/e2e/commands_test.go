@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestListAddRemove adds, lists and removes a thing of each kind, with each spelling of the commands.
+// TestListAddRemove adds, lists and removes a thing of each kind, in each spelling.
 func TestListAddRemove(t *testing.T) {
 	n := startNode(t)
 	n.write("home/key", "a long value")

@@ -37,7 +37,7 @@ func (n *testNode) exitsRefused() {
 	}
 }
 
-// TestTooOldClusterIsUpgradedTogether tries a rolling upgrade, and then follows the refusal's advice.
+// TestTooOldClusterIsUpgradedTogether tries a rolling upgrade, and then follows the advice.
 // One node is forgotten at first.
 func TestTooOldClusterIsUpgradedTogether(t *testing.T) {
 	old, current := buildRelease(t, tooOld), os.Getenv("WAKEFS_BIN")

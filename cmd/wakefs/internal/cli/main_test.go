@@ -37,8 +37,8 @@ func TestUsage(t *testing.T) {
 
 func TestEarlierSpellingsAreUnknown(t *testing.T) {
 	for _, line := range []string{
-		"function list", "function new f", "function disable f", "function enable f", "function remove f", "history remove /f",
-		"link remove l", "s3 key remove k", "secret remove s", "snapshot add s", "snapshot remove s", "token remove t", "user remove u",
+		"trigger list", "function add f", "function pause f", "function resume f", "function rm f", "history forget /f",
+		"link rm l", "s3 key rm k", "secret rm s", "snapshot create s", "snapshot delete s", "token revoke t", "user rm u",
 	} {
 		_, err := output(t, line)
 		if !isUsage(err) || !strings.Contains(err.Error(), "unknown command") || !strings.Contains(err.Error(), "--help`") {

@@ -50,6 +50,7 @@ func TestUpgradeIsUnfinished(t *testing.T) {
 	for want, st := range map[string]admin.Status{
 		"[]":               {Nodes: []admin.Node{{Release: "1.1.0"}}},
 		"does not respond": {Nodes: []admin.Node{{Release: "1.1.0"}, {Addr: "b:1", Unresponsive: true}}},
+		"is refused":       {Nodes: []admin.Node{{Release: admin.EarlierRelease, Addr: "b:1", Unresponsive: true}}},
 		"they differ": {
 			Nodes:   []admin.Node{{Release: "1.1.0"}, {Release: "1.2.0"}},
 			Remarks: []admin.Problem{{Kind: admin.RemarkMixedReleases, What: "they differ"}},

@@ -56,7 +56,10 @@ func whyUnfinished(st *admin.Status) (reasons []string) {
 		}
 	}
 	for i := range st.Nodes {
-		if n := &st.Nodes[i]; n.Unresponsive && n.Addr != "" && n.Release == "" {
+		switch n := &st.Nodes[i]; {
+		case n.Unresponsive && n.Release != "":
+			reasons = append(reasons, "node "+displayName(n, st.Nodes)+" is refused for its release")
+		case n.Unresponsive && n.Addr != "":
 			reasons = append(reasons, "node "+displayName(n, st.Nodes)+" does not respond, so its release is unknown")
 		}
 	}

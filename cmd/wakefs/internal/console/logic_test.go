@@ -21,7 +21,7 @@ func TestInputsOf(t *testing.T) {
 	for rule, want := range map[string]string{
 		"arrive,folder /photos/** !/photos/**/thumbs/* !temporary": "[/photos]",
 		"arrive /in/a*.csv /quota/limits.csv /in/b":                "[/in /quota]",
-		`arrive "/a \\[1\\]/**"`:                                   "[/a [1]]",
+		`arrive "/a \[1\]/**"`:                                     "[/a [1]]",
 		"close /**":                                                "[/]",
 		`arrive "/My Scans/{a,b}/*"`:                               "[/My Scans]",
 		`arrive "/My Scans/*" !"/My Scans/a b"`:                    "[/My Scans]",

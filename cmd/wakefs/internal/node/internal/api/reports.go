@@ -251,7 +251,9 @@ func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node 
 		}
 		row.Replica = string(r.Replica)
 		row.Release = r.Release
+		refused := ""
 		if r.refusal != nil {
+			refused = r.refusal.Node.String()
 			row.Unresponsive, row.State, row.Release = true, admin.NodeAway, listedRelease(r.refusal.Node)
 		}
 		row.SlowMetadata = slices.Contains(slowVoters, row.ID)
@@ -266,7 +268,7 @@ func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node 
 			Node: *row, Starting: r.Starting, Data: r.Data, DataDeleted: r.DataDeleted, ReplicaErr: r.ReplicaErr,
 			Violations: r.Violations, Mistaken: r.Mistaken, Copies: r.Copies, CopyFailed: r.CopyFailed,
 			Behind: r.Behind, Unwritable: r.Unwritable, AllowedHTTP: r.AllowedHTTP, Local: r.Local,
-			Stall: r.Stall, StopWaits: r.StopWaits, Clock: r.offset, Refusal: r.refusal,
+			Stall: r.Stall, StopWaits: r.StopWaits, Clock: r.offset, Refused: refused,
 		}
 	}
 	return nodes

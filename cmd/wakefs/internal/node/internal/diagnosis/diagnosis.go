@@ -17,7 +17,6 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/stall"
-	"github.com/wakefs/wakefs/fs/wire"
 )
 
 // Facts are what one node knows about its cluster.
@@ -45,8 +44,8 @@ type Facts struct {
 type Node struct {
 	admin.Node
 	Starting    bool
-	Refusal     *wire.ReleaseError // if it is Unresponsive because of its release
-	StopWaits   string             // what its stop waits for; empty unless it is stopping
+	Refused     string // its release, if it is Unresponsive because that does not work with this one
+	StopWaits   string // what its stop waits for; empty unless it is stopping
 	Stall       stall.Stall
 	Data        string // path of its data directory
 	DataDeleted bool
@@ -200,9 +199,9 @@ func (d *diagnosis) checkWaits(n *Node) {
 func (d *diagnosis) explainUnreachable(n *Node) {
 	what := n.label() + " is unreachable"
 	switch {
-	case n.Refusal != nil:
+	case n.Refused != "":
 		d.add(admin.ProblemUnreachable, n.ID,
-			fmt.Sprintf("%s runs release %v, which cannot work with release %v", n.label(), n.Refusal.Node, n.Refusal.Caller),
+			n.label()+" runs release "+n.Refused+", which cannot work with release "+d.Status.Version,
 			"stop all nodes, and upgrade them together")
 	case d.NoLeader:
 		d.add(admin.ProblemUnreachable, n.ID, what, "start it, or repair its network")

@@ -8,7 +8,6 @@ import (
 	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/fs/wire"
 )
 
 // cluster returns the facts of working nodes with the given roles.
@@ -58,7 +57,7 @@ func TestProblems(t *testing.T) {
 		}, "node-unreachable", "node remove id2 --data"},
 		{"a node's release is refused", five, func(f *Facts) {
 			f.Nodes[2].Unresponsive = true
-			f.Nodes[2].Refusal = &wire.ReleaseError{Node: wire.EarlierReleases, Caller: 11}
+			f.Nodes[2].Refused, f.Status.Version = "0.9.0 or earlier", "0.11.0"
 		}, "node-unreachable", "0.9.0 or earlier, which cannot work with release 0.11.0; stop all nodes"},
 		{"a node starts", three, func(f *Facts) { f.Nodes[1].Starting = true }, "node-unreachable", "is starting"},
 		{"the copy is gone", "leads copy", func(f *Facts) {

@@ -18,7 +18,9 @@ import (
 func (d *diagnosis) remarkOnReleases() {
 	var rows []admin.Node
 	for i := range d.Nodes {
-		rows = append(rows, d.Nodes[i].Node)
+		if d.Nodes[i].Refused == "" { // a refused node is a problem, with other advice
+			rows = append(rows, d.Nodes[i].Node)
+		}
 	}
 	releases := admin.Releases(rows)
 	if len(releases) < 2 {
