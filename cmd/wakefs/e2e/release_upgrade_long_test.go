@@ -7,7 +7,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestRollingUpgrade builds the previous release from the git history, runs three nodes and a mount
@@ -75,4 +78,23 @@ func absolute(t *testing.T, path string) string {
 		t.Fatal(err)
 	}
 	return abs
+}
+
+// TestPreviousReleaseJoins lets a node and a mount of the previous release join this version.
+func TestPreviousReleaseJoins(t *testing.T) {
+	old := buildRelease(t, newestRelease)
+	first := startNode(t, "--disks", "1", "--listen", testkit.Addr(t))
+	files := first.writeBlocks("first")
+
+	second := newNode(t, "--disks", "1", "--listen", testkit.Addr(t), "--join", first.listen(), "--token", nodeToken(first))
+	client := newNode(t, "--token", strings.TrimSpace(first.ok("token", "add")), "--state", t.TempDir())
+	client.at = first.listen()
+	for i, n := range []*testNode{second, client} {
+		n.bin = old
+		n.start()
+		n.readBlocks(files)
+		files = append(files, n.writeBlocks(fmt.Sprint("old", i, "-"))...)
+	}
+	first.readBlocks(files)
+	first.ok("fsck")
 }
