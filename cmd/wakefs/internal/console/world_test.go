@@ -117,7 +117,6 @@ func copier(from, to, remark string) string {
 	return fmt.Sprintf(`package main
 
 import (
-	remote "github.com/wakefs/wakefs/fs/node"
 	"errors"
 
 	"github.com/wakefs/wakefs/triggers/wake"
