@@ -24,7 +24,7 @@ import (
 func newTrigger() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "function",
-		Short: "Write, inspect and control functions (also: trigger)",
+		Short: "Write, inspect and control functions",
 		Long: `Write, inspect and control functions. To deploy one, save its script as triggers/NAME.go in the
 mounted file system: it is live when it is saved.`,
 	}
