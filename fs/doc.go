@@ -14,7 +14,7 @@
 //   - codec.go: the encoding of all of these, on disk and on the wire
 //
 // The directories below hold what is built on these types: the client (fs/client), the protocol
-// (fs/wire), local disks (fs/disk), and the node that puts all parts together (cmd/wakefs/internal/node).
+// (fs/wire), local disks (fs/disk), and what other programs use (fs/node).
 //
 // Times are nanoseconds since the Unix epoch. Sizes, offsets and lengths are in bytes.
 package fs

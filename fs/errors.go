@@ -145,7 +145,8 @@ func Undecided(err error) bool {
 	return false
 }
 
-// ConfigError reports an invalid setting of a node or a mount. Its message names the flag to change.
+// ConfigError reports an invalid setting of a node or a mount. Its message names the flag to
+// change.
 type ConfigError struct{ err error }
 
 func (e *ConfigError) Error() string { return e.err.Error() }

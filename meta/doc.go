@@ -1,5 +1,6 @@
 // Package meta is a node of a partition's metadata service: raft around the state machine of
-// meta/internal/state, on the store of meta/internal/kv and the log of meta/internal/wal. It implements fs.MetaService.
+// meta/internal/state, on the store of meta/internal/kv and the log of meta/internal/wal. It
+// implements fs.MetaService.
 //
 // Open returns a node with a data directory. Memory returns one without raft, for the tests of
 // other packages. This package holds the sessions and the paths that their requests take:

@@ -72,8 +72,8 @@ func (g *Groups) Has(id fs.ServerID) bool {
 	return ok && g.has[i] > 0
 }
 
-// Draw is like PlaceFor, but favors servers that have less than their share. The servers in keep must
-// be usable. The new group counts only once it is passed to Add.
+// Draw is like PlaceFor, but favors servers that have less than their share. The servers in keep
+// must be usable. The new group counts only once it is passed to Add.
 func (g *Groups) Draw(rng *rand.Rand, keep ...fs.ServerID) ([]fs.ServerID, error) {
 	weights := make([]float64, len(g.servers))
 	for i, share := range g.share {

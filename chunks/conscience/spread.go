@@ -47,8 +47,9 @@ func Supports(servers []Candidate, s fs.Scheme, t fs.Tolerance) bool {
 }
 
 // PlaceFor chooses the members of a new placement group; see place. Lost and draining servers, and
-// those with score 0, are never new members. It observes only the failure domains that t names, with
-// the limits that let the group survive t, and settles for less if the servers do not support t.
+// those with score 0, are never new members. It observes only the failure domains that t names,
+// with the limits that let the group survive t, and settles for less if the servers do not support
+// t.
 func PlaceFor(
 	servers []Candidate, scheme fs.Scheme, t fs.Tolerance, rng *rand.Rand, keep ...fs.ServerID,
 ) ([]fs.ServerID, error) {

@@ -244,7 +244,7 @@ func appendLock(b []byte, l *fs.Lock) []byte {
 		b = fs.AppendUint(b, l.PID)
 		b = fs.AppendBool(b, l.Wait)
 		b = fs.AppendBool(b, l.Again)
-		b = fs.AppendBool(b, true) // that the session sends LockAcknowledge, which a leader of 0.10.0 asks
+		b = fs.AppendBool(b, true) // for a leader of 0.10.0: the session sends LockAcknowledge
 		return fs.AppendBool(b, l.Keep)
 	})
 }

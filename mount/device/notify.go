@@ -31,9 +31,9 @@ func (c *Conn) DropPages(ino fs.Ino) {
 // and below it (d_invalidate in fs/dcache.c). It waits for requests that hold the directory's lock.
 func (c *Conn) DropName(dir fs.Ino, name string) { c.notifyBlocking(nameNotification(dir, name, 0)) }
 
-// ExpireNames ends the TTL of dentries, so that the kernel looks each name up again at its next use.
-// It waits as DropName does, and makes few round trips to a keeper. A kernel that does not offer
-// CAP_HAS_EXPIRE_ONLY may treat it as DropName.
+// ExpireNames ends the TTL of dentries, so that the kernel looks each name up again at its next
+// use. It waits as DropName does, and makes few round trips to a keeper. A kernel that does not
+// offer CAP_HAS_EXPIRE_ONLY may treat it as DropName.
 func (c *Conn) ExpireNames(names iter.Seq2[fs.Ino, string]) {
 	const batchSize = keeper.MaxNotify / (2*replyHeader + fs.MaxName + 1)
 	var batch [][]byte

@@ -20,8 +20,8 @@ import (
 
 // This file is the leader's side of calls on other nodes. Only the leader has the queue. It hands
 // another node one attempt of a call, which that node commits together with the acknowledgement. If
-// the node fails, its commit may still be on its way, so the leader runs the call again. At most one
-// of the two acknowledgements succeeds. run.Acks tells whether the lost node's has.
+// the node fails, its commit may still be on its way, so the leader runs the call again. At most
+// one of the two acknowledgements succeeds. run.Acks tells whether the lost node's has.
 
 // A Peer is another node that can execute calls.
 type Peer struct {

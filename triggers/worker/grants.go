@@ -28,7 +28,7 @@ const (
 	GrantLoopback                         // see Sandbox
 	GrantFiles                            // see Sandbox
 	GrantScratch                          // see Sandbox
-	GrantBuild                            // a build for the architecture Name, or for all if that is empty
+	GrantBuild                            // a build for the architecture Name; all if empty
 	GrantImage                            // the image with the digest Name, in the archive File
 	GrantTCP                              // connections to Name, which is HOST:PORT
 )

@@ -19,8 +19,8 @@ import (
 )
 
 // testdata/released has a folder for each release, with data that the release stored. The folder of
-// the newest release also lists the commands, flags, JSON keys and metrics, which must keep working.
-// The API of scripts is compared in triggers/wake, and directives in triggers/script.
+// the newest release also lists the commands, flags, JSON keys and metrics, which must keep
+// working. The API of scripts is compared in triggers/wake, and directives in triggers/script.
 const newestRelease = "d2a6e68b" // 0.10.0
 
 // To record a release, run this command, and delete the lists of the release before:

@@ -16,8 +16,8 @@ import (
 	"github.com/wakefs/wakefs/mount/posixtest"
 )
 
-// The rule of these tokens is judged in cmd/wakefs/internal/node, by TestFolderToken. These tests are about what the
-// machine's user sees.
+// The rule of these tokens is judged in cmd/wakefs/internal/node, by TestFolderToken. These tests
+// are about what the machine's user sees.
 
 const labUID = 20010
 

@@ -21,8 +21,8 @@ type (
 		Offset int    `json:"offset"`
 		Data   []byte `json:"data"`
 	}
-	// Installed is the outcome of an funcapi.InstallRequest. Without an Error, and unless that was a dry
-	// run, the version of the plan is live.
+	// Installed is the outcome of an funcapi.InstallRequest. Without an Error, and unless that was a
+	// dry run, the version of the plan is live.
 	Installed struct {
 		funcapi.Plan
 		Diff string `json:"diff,omitempty"` // from the live version, for a dry run

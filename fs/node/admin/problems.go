@@ -12,7 +12,7 @@ const (
 	ProblemUnreadable      = "unreadable"        // stripes have too few reachable disks
 	ProblemMetadataDamage  = "metadata-damaged"  // a check has found violations
 	ProblemNotWritable     = "not-writable"      // no placement group takes new data
-	ProblemUnreachable     = "node-unreachable"  // a node does not respond, starts, stops or is refused
+	ProblemUnreachable     = "node-unreachable"  // a node is silent, starts, stops or is refused
 	ProblemReplica         = "replica-failed"    // a node does not follow the raft log
 	ProblemDiskFailed      = "disk-failed"
 	ProblemMetadataFull    = "metadata-full" // the disk of a data directory is full, or nearly so

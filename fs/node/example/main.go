@@ -1,5 +1,6 @@
 // Example attaches to the node whose data directory is its argument, and uses the files without a
-// mount. What this program uses of the packages node, client and fs keeps working in later releases.
+// mount. What this program uses of the packages node, client and fs keeps working in later
+// releases.
 //
 //	go run ./fs/node/example .wakefs
 package main

@@ -34,8 +34,8 @@ import (
 	"github.com/wakefs/wakefs/fs/disk/pebblefs"
 )
 
-// Versions of the directory's format, as stored in FORMAT. They differ in what the log and the store
-// may hold, and not in the layout.
+// Versions of the directory's format, as stored in FORMAT. They differ in what the log and the
+// store may hold, and not in the layout.
 const (
 	// NewestFormat is that of every directory in which this release has started a log.
 	NewestFormat = 5

@@ -11,8 +11,8 @@ import (
 
 // A ledger is an unbroken series of one function's outcomes (outcome.go). It is stored after the
 // function's counters. Release 0.8.0 recorded no outcomes, and dropped the ledger with its
-// first change to those counters. So a gap reveals itself: the function's files are then unknown, not
-// missing.
+// first change to those counters. So a gap reveals itself: the function's files are then unknown,
+// not missing.
 type ledger struct {
 	id    ledgerID // 0 if the function has no ledger
 	since int64    // ns; each file that is born later has a record once its arrival has ended

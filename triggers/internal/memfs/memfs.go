@@ -1,5 +1,5 @@
-// Package memfs has the files of a wake.Host, with names and attributes in memory. They are those of
-// package waketest, and the work folder of a call on a node. It behaves as a cluster does for a
+// Package memfs has the files of a wake.Host, with names and attributes in memory. They are those
+// of package waketest, and the work folder of a call on a node. It behaves as a cluster does for a
 // function of root: it checks no permissions. Its user decides where the bytes of files are kept.
 package memfs
 

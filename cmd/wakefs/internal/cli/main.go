@@ -1,6 +1,6 @@
 // Package cli implements the wakefs command line, with one file for each command or group of
-// commands. `up` and `mount` run a node or a mount (package cmd/wakefs/internal/node) in the foreground. Most other
-// commands send a request to a node's admin socket and print the response.
+// commands. `up` runs a node (package node) in the foreground, and `mount` a mount (fs/node).
+// Most other commands send a request to a node's admin socket and print the response.
 package cli
 
 import (

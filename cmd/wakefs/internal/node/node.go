@@ -1,7 +1,7 @@
 // Package node assembles the parts of wakefs into a process, and starts and stops them.
 //
-// Open starts a node with every role, as `wakefs up` does. Attach starts a mount that stores
-// nothing. Restore and Recover repair the metadata of a stopped node.
+// Open starts a node with every role, as `wakefs up` does. Restore and Recover repair the metadata
+// of a stopped node. A mount that stores nothing is in package fs/node.
 //
 // The mechanisms are in the packages below internal, none of which refers back to Node:
 //
@@ -14,7 +14,6 @@
 //	fencing     exclusion of stale, removed and cloned nodes
 //	functions   the dispatcher on the leader; calls on other nodes
 //	health      readiness and liveness probes
-//	lifecycle   goroutines and cleanups that stop together
 //	metarouter  sessions that follow the metadata leader
 //	metrics     Prometheus metrics
 //	offsite     the copy in an S3 bucket; restore from it
