@@ -174,8 +174,8 @@ var allowed = map[string]string{
 	"triggers/run/gate":   "fs fs/funcapi/chain fs/funcapi/wait",
 	"triggers/run/host": `
 		fs fs/acl fs/client fs/funcapi/wait triggers/internal/memfs triggers/internal/result
-		triggers/internal/wholefile triggers/internal/workspace triggers/run/internal/fold triggers/run/internal/rebase
-		triggers/run/internal/written triggers/script triggers/wake ./egress ./gate`,
+		triggers/internal/wholefile triggers/internal/workspace triggers/run/internal/fold
+		triggers/run/internal/rebase triggers/run/internal/written triggers/script triggers/wake ./egress ./gate`,
 	"triggers/run/imagekeeper": `
 		fs fs/client triggers/command/image triggers/deploy/registry triggers/run triggers/script triggers/wake
 		triggers/worker ./host`,

@@ -10,10 +10,10 @@ import (
 )
 
 func TestRejectionsInText(t *testing.T) {
-	single := funcapi.Entry{Invocation: 7, Path: "/in/a\n", Rejected: []funcapi.Rejection{{7, "/in/a\n", `it is "odd": very`}}}
+	single := funcapi.Entry{Invocation: 7, Path: "/in/a\n", Rejected: []funcapi.Rejection{{Invocation: 7, Path: "/in/a\n", Reason: `it is "odd": very`}}}
 	batch := funcapi.Entry{
 		Invocation: 7, Path: "/in/a", Batch: []uint64{7, 8, 9}, Paths: []string{"/in/a", "/in/b", "/in/c"},
-		Rejected: []funcapi.Rejection{{8, "/in/b", "empty"}, {9, "/in/c", "too long"}},
+		Rejected: []funcapi.Rejection{{Invocation: 8, Path: "/in/b", Reason: "empty"}, {Invocation: 9, Path: "/in/c", Reason: "too long"}},
 	}
 	for summary, e := range map[string]funcapi.Entry{"  f  rejected  #7": single, "  f  done  #7": batch} {
 		e.Time, e.Trigger, e.Event, e.Result, e.Output = time.Now(), "f", "arrive", funcapi.ResultDone, "a line"

@@ -96,7 +96,7 @@ func (d *Dispatcher) Stepping(trigger string) (list []funcapi.Stepping) {
 
 	ids := slices.Sorted(maps.Keys(steps))
 	for _, id := range ids[:min(len(ids), maxStepping)] {
-		list = append(list, funcapi.Stepping{id, steps[id]})
+		list = append(list, funcapi.Stepping{ID: id, Steps: steps[id]})
 	}
 	return list
 }

@@ -14,10 +14,10 @@ import (
 
 // Describe says what a function may do if it runs as a user.
 func Describe(s *script.Spec, owner uint32) []funcapi.ReviewLine {
-	lines := []funcapi.ReviewLine{{"runs as", userText(owner)}}
+	lines := []funcapi.ReviewLine{{What: "runs as", Text: userText(owner)}}
 	add := func(what string, texts ...string) {
 		for _, text := range texts {
-			lines = append(lines, funcapi.ReviewLine{what, text})
+			lines = append(lines, funcapi.ReviewLine{What: what, Text: text})
 		}
 	}
 	orNone := func(what string, texts []string) {
@@ -87,24 +87,24 @@ func Wider(old, next *script.Spec, oldOwner, owner uint32) (lines []funcapi.Revi
 	beyond := func(what string, had, wants []string, contain func([]string, string) bool) {
 		for _, text := range wants {
 			if !contain(had, text) {
-				lines = append(lines, funcapi.ReviewLine{what, text})
+				lines = append(lines, funcapi.ReviewLine{What: what, Text: text})
 			}
 		}
 	}
 	if owner != oldOwner {
-		lines = append(lines, funcapi.ReviewLine{"runs as", userText(owner) + " instead of " + userText(oldOwner)})
+		lines = append(lines, funcapi.ReviewLine{What: "runs as", Text: userText(owner) + " instead of " + userText(oldOwner)})
 	}
 	for i := range next.Rules {
 		if !next.Rules[i].IsPass() && !rulesContain(old.Rules, &next.Rules[i]) {
-			lines = append(lines, funcapi.ReviewLine{"wakes on", ruleText(&next.Rules[i])})
+			lines = append(lines, funcapi.ReviewLine{What: "wakes on", Text: ruleText(&next.Rules[i])})
 		}
 	}
 	if next.Every != "" && scheduleText(next) != scheduleText(old) {
-		lines = append(lines, funcapi.ReviewLine{"wakes on", scheduleText(next)})
+		lines = append(lines, funcapi.ReviewLine{What: "wakes on", Text: scheduleText(next)})
 	}
 	if old.Confined() {
 		if !next.Confined() {
-			lines = append(lines, funcapi.ReviewLine{"files", allFiles(owner)})
+			lines = append(lines, funcapi.ReviewLine{What: "files", Text: allFiles(owner)})
 		}
 		beyond("reads", slices.Concat(old.Read, old.Write), next.Read, foldersContain)
 		beyond("writes", old.Write, next.Write, foldersContain)
@@ -114,23 +114,23 @@ func Wider(old, next *script.Spec, oldOwner, owner uint32) (lines []funcapi.Revi
 	beyond("programs", old.Programs(), next.Programs(), slices.Contains)
 	beyond("node paths", old.NodePaths, next.NodePaths, foldersContain)
 	if next.Image != nil && (old.Image == nil || *old.Image != *next.Image) {
-		lines = append(lines, funcapi.ReviewLine{"image", next.Image.String()})
+		lines = append(lines, funcapi.ReviewLine{What: "image", Text: next.Image.String()})
 	}
 	if next.Compiled && !old.Compiled {
-		lines = append(lines, funcapi.ReviewLine{"code", compiledText})
+		lines = append(lines, funcapi.ReviewLine{What: "code", Text: compiledText})
 	}
 	if next.Loopback && !old.Loopback {
-		lines = append(lines, funcapi.ReviewLine{"loopback", loopbackText})
+		lines = append(lines, funcapi.ReviewLine{What: "loopback", Text: loopbackText})
 	}
 	if next.Status && !old.Status {
-		lines = append(lines, funcapi.ReviewLine{"status", statusText})
+		lines = append(lines, funcapi.ReviewLine{What: "status", Text: statusText})
 	}
 	if next.Usage != "" && next.Usage != old.Usage {
-		lines = append(lines, funcapi.ReviewLine{"usage", usageText + next.Usage})
+		lines = append(lines, funcapi.ReviewLine{What: "usage", Text: usageText + next.Usage})
 	}
 	beyond("secrets", old.Secrets, next.Secrets, slices.Contains)
 	if next.NoHistory && !old.NoHistory {
-		lines = append(lines, funcapi.ReviewLine{"history", noHistoryText})
+		lines = append(lines, funcapi.ReviewLine{What: "history", Text: noHistoryText})
 	}
 	return lines
 }
@@ -139,7 +139,7 @@ func Wider(old, next *script.Spec, oldOwner, owner uint32) (lines []funcapi.Revi
 func Changes(old, next *script.Spec) (lines []funcapi.ReviewLine) {
 	add := func(what, from, to string) {
 		if from != to {
-			lines = append(lines, funcapi.ReviewLine{what, from + " → " + to})
+			lines = append(lines, funcapi.ReviewLine{What: what, Text: from + " → " + to})
 		}
 	}
 	for _, p := range next.Params {

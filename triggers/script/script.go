@@ -67,7 +67,7 @@ type source struct {
 
 func (s *source) errorf(pos token.Pos, format string, args ...any) {
 	p := s.fset.Position(pos)
-	s.errs = append(s.errs, funcapi.ScriptError{p.Filename, p.Line, p.Column, fmt.Sprintf(format, args...)})
+	s.errs = append(s.errs, funcapi.ScriptError{File: p.Filename, Line: p.Line, Col: p.Column, Msg: fmt.Sprintf(format, args...)})
 }
 
 // err returns the errors so far, sorted and limited to maxErrors, or nil.
@@ -139,7 +139,7 @@ func (s *source) addSyntax(file string, err error) {
 		return
 	}
 	for _, e := range list {
-		s.errs = append(s.errs, funcapi.ScriptError{e.Pos.Filename, e.Pos.Line, e.Pos.Column, e.Msg})
+		s.errs = append(s.errs, funcapi.ScriptError{File: e.Pos.Filename, Line: e.Pos.Line, Col: e.Pos.Column, Msg: e.Msg})
 	}
 }
 
