@@ -8,10 +8,12 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/internal/kv"
@@ -312,5 +314,30 @@ func TestNewerFormat(t *testing.T) {
 	}
 	if _, err := Open(Options{Dir: dir}); !errors.Is(err, fs.KindInvalid) {
 		t.Errorf("opening a newer directory: %v", err)
+	}
+}
+
+// TestFirstStartSurvivesPowerCut cuts the power before each log sync of a new file system.
+func TestFirstStartSurvivesPowerCut(t *testing.T) {
+	t.Parallel()
+	rng, d := testkit.Rand(t), disk.NewMem()
+	var mu sync.Mutex
+	var crashed []*disk.Mem
+	closeNode(t, openTest(t, "", func(o *Options) {
+		onDisk(d)(o)
+		o.beforeSync = func() {
+			mu.Lock()
+			defer mu.Unlock()
+			crashed = append(crashed, d.Crashed(nil), d.Crashed(rng))
+		}
+	}))
+	if len(crashed) == 0 {
+		t.Fatal("the log was never synced")
+	}
+
+	for _, d := range crashed {
+		n := openTest(t, "", onDisk(d))
+		checkState(t, n)
+		closeNode(t, n)
 	}
 }

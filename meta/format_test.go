@@ -162,7 +162,6 @@ func TestRaiseResumesAfterEveryCrash(t *testing.T) {
 		}
 	})
 	closeNode(t, n)
-	crashed = crashed[2:] // the first sync founds the log, which a real directory has already
 	if len(crashed) < 2*5 {
 		t.Fatalf("only %d crashes: the raise has too few steps", len(crashed))
 	}

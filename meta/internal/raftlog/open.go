@@ -160,18 +160,29 @@ func (l *Log) start() error {
 	return nil
 }
 
+// bootstrap writes the first configuration, and then the term. raft.BootstrapCluster would write
+// the term first. After a crash between the two, the directory would not count as new, and would
+// have no voters.
+func (l *Log) bootstrap(conf *raft.Config, logs logStore) error {
+	founders := l.cfg.Bootstrap
+	if founders == nil {
+		founders = []Peer{{l.cfg.Name, l.cfg.Addr}}
+	}
+	var peers raft.Configuration
+	for _, p := range founders {
+		peers.Servers = append(peers.Servers,
+			raft.Server{ID: raft.ServerID(p.Name), Address: raft.ServerAddress(p.Addr)})
+	}
+
+	if err := raft.BootstrapCluster(conf, logs, raft.NewInmemStore(), l.snaps, l.transport, peers); err != nil {
+		return err
+	}
+	return l.raiseTerm()
+}
+
 func (l *Log) startRaft(conf *raft.Config, logs logStore, known bool) (err error) {
 	if !known && !l.cfg.Join {
-		founders := l.cfg.Bootstrap
-		if founders == nil {
-			founders = []Peer{{l.cfg.Name, l.cfg.Addr}}
-		}
-		var peers raft.Configuration
-		for _, p := range founders {
-			peers.Servers = append(peers.Servers,
-				raft.Server{ID: raft.ServerID(p.Name), Address: raft.ServerAddress(p.Addr)})
-		}
-		if err := raft.BootstrapCluster(conf, logs, l.stable, l.snaps, l.transport, peers); err != nil {
+		if err := l.bootstrap(conf, logs); err != nil {
 			return err
 		}
 	}
