@@ -33,8 +33,8 @@ func (l *Log) replaceStable(corruption error) (err error) {
 	return err
 }
 
-// raiseTerm makes the stored term at least that of the last entry. It is lower only if the stable
-// store was lost, and raft would then use terms again.
+// raiseTerm makes the stored term at least that of the last entry. It is lower only in a new
+// directory, or if the stable store was lost. Raft would then use terms again.
 func (l *Log) raiseTerm() error {
 	end, err := l.end()
 	if err != nil {
