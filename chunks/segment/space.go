@@ -41,6 +41,7 @@ func MaintenanceReserve(size int64) int64 {
 type budget struct {
 	total, free int64
 	segment     int64
+	index       int64                 // the index's layer
 	ballast     int64                 // the size of the ballast file
 	floor       [compaction + 1]int64 // what a write must leave free, by claim
 }
@@ -49,7 +50,7 @@ func newBudget(sp disk.Space, o *Options) *budget {
 	total := int64(sp.Total)
 	share := max(total/128, min(256<<10, total/32), pageLen)
 	segment, index := min(share, 256<<20), min(share, 64<<20)
-	b := &budget{total: total, free: int64(sp.Free), segment: segment, ballast: min(index, 4<<20)}
+	b := &budget{total: total, free: int64(sp.Free), segment: segment, index: index, ballast: min(index, 4<<20)}
 	if o.SegmentSize != 0 {
 		b.segment = o.SegmentSize
 	}
@@ -84,11 +85,13 @@ func (b *budget) payload(n int64) uint64 {
 	return uint64(max(0, n-n/1024-(n/b.segment+1)*pageLen))
 }
 
-// usable returns the space as ordinary writers see it. extra is the part of the segments that they
-// can still get.
-func (b *budget) usable(extra int64) disk.Space {
+// usable returns the space as ordinary writers see it. garbage and spare are the parts of the
+// segments that they can still get. Reclaiming garbage rewrites the index, whose old tables are
+// deleted in the background, so the room for those is not promised.
+func (b *budget) usable(garbage, spare int64) disk.Space {
 	capacity := b.payload(b.total - b.floor[ordinary] - b.ballast - emptyStore)
-	return disk.Space{Total: capacity, Free: min(capacity, b.payload(b.room(ordinary)+extra))}
+	oldTables := min(garbage/16, b.index)
+	return disk.Space{Total: capacity, Free: min(capacity, b.payload(b.room(ordinary)+garbage+spare-oldTables))}
 }
 
 // refreshSpace measures the disk, and keeps the result for Stats.
@@ -137,8 +140,8 @@ func (s *Store) noteReclaimed(uncount func()) {
 func (s *Store) usableSpace() disk.Space {
 	s.usableMu.Lock()
 	defer s.usableMu.Unlock()
-	extra := s.reclaimable() + s.log.spare.Load()
-	return s.space.Load().usable(extra)
+	garbage, spare := s.reclaimable(), s.log.spare.Load()
+	return s.space.Load().usable(garbage, spare)
 }
 
 // spaceFor returns KindNoSpace unless a write may take n more bytes.
