@@ -126,8 +126,8 @@ func TestOf(t *testing.T) {
 		},
 		{
 			fs.E("", fs.KindCorrupt, "", sources.find(t, "its uses differ from its live bytes; run")),
-			"its uses differ from its live bytes; run `wakefs fsck --repair`",
-			"its uses differ from its live bytes; ask an administrator",
+			"it has corrupt data: its uses differ from its live bytes; run `wakefs fsck --repair`",
+			"it has corrupt data: its uses differ from its live bytes; ask an administrator",
 		},
 		{
 			refusalOf(t, funcapi.Install),
