@@ -35,14 +35,25 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-func TestEarlierSpellingsAreUnknown(t *testing.T) {
-	for _, line := range []string{
-		"trigger list", "function add f", "function pause f", "function resume f", "function rm f", "history forget /f",
-		"link rm l", "s3 key rm k", "secret rm s", "snapshot create s", "snapshot delete s", "token revoke t", "user rm u",
+func TestSynonymIsRefusedWithTheCommand(t *testing.T) {
+	for line, want := range map[string]string{
+		"trigger list":      "function",
+		"function add f":    "new",
+		"function pause f":  "disable",
+		"function resume f": "enable",
+		"function rm f":     "remove",
+		"history forget /f": "remove",
+		"link rm l":         "remove",
+		"s3 key rm k":       "remove",
+		"secret rm s":       "remove",
+		"snapshot create s": "add",
+		"snapshot delete s": "remove",
+		"token revoke t":    "remove",
+		"user rm u":         "remove",
 	} {
 		_, err := output(t, line)
-		if !isUsage(err) || !strings.Contains(err.Error(), "unknown command") || !strings.Contains(err.Error(), "--help`") {
-			t.Errorf("wakefs %s: %v", line, err)
+		if !isUsage(err) || !strings.Contains(err.Error(), "(did you mean "+want+"?)") {
+			t.Errorf("wakefs %s: %v; want it to suggest %s", line, err, want)
 		}
 	}
 }

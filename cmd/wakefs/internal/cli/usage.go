@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -79,13 +80,26 @@ func mistyped(cmd *cobra.Command, a []string) error {
 	return cmd.ValidateArgs(a)
 }
 
-// nearCommand suggests a subcommand that is spelled like word, or has such an alias.
+// synonyms has other words that people type for a command. They are only for suggestions.
+var synonyms = map[string][]string{
+	"add":      {"create"},
+	"disable":  {"pause"},
+	"enable":   {"resume"},
+	"function": {"trigger"},
+	"new":      {"add", "create"},
+	"remove":   {"delete", "forget", "revoke", "rm"},
+}
+
+// nearCommand suggests a subcommand that is spelled like word, or has such an alias or synonym.
 func nearCommand(cmd *cobra.Command, word string) string {
 	var spellings []string
 	names := map[string]string{}
 	for _, c := range cmd.Commands() {
 		if c.Hidden {
 			continue
+		}
+		if slices.Contains(synonyms[c.Name()], word) {
+			return " (did you mean " + c.Name() + "?)"
 		}
 		for _, spelling := range append([]string{c.Name()}, c.Aliases...) {
 			spellings = append(spellings, spelling)
