@@ -35,6 +35,6 @@ func upgradeWithBuild(t *testing.T, old string) {
 		n.awaitHealthy()
 		greetEverywhere(fmt.Sprint("during", i))
 	}
-	nodes[0].ok("upgrade", "--yes")
+	nodes[0].expectNewestFormat()
 	greetEverywhere("after")
 }

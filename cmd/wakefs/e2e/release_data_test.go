@@ -107,8 +107,18 @@ func TestReleased(t *testing.T) {
 // expectNewestFormat checks that the metadata has been raised, in the ways that a script may ask.
 func (n *testNode) expectNewestFormat() {
 	n.t.Helper()
-	n.says(exitOK, []string{"upgrade", "--yes"}, "The metadata has format 5, the newest.")
-	n.says(exitOK, []string{"upgrade", "--json"}, `"newest"`)
+	for flag, want := range map[string]string{"--yes": "The metadata has format 5, the newest.", "--json": `"newest"`} {
+		n.eventually("all nodes have reported their release", func() error {
+			stdout, stderr, code := n.run("upgrade", flag)
+			if !strings.Contains(stdout, want) {
+				n.t.Fatalf("wakefs upgrade %s: exit %d, want %q\n%s%s", flag, code, want, stdout, stderr)
+			}
+			if code != exitOK {
+				return errors.New(stderr)
+			}
+			return nil
+		})
+	}
 }
 
 // releasedNodes unpacks an archive and returns its nodes, not yet started. A cluster's addresses

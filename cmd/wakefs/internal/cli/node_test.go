@@ -2,7 +2,9 @@ package cli
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
@@ -48,7 +50,7 @@ func TestNodeListShowsCommitsOnlyIfNeeded(t *testing.T) {
 
 func TestUpgradeIsUnfinished(t *testing.T) {
 	for want, st := range map[string]admin.Status{
-		"[]":               {Nodes: []admin.Node{{Release: "1.1.0"}}},
+		"":                 {Nodes: []admin.Node{{Release: "1.1.0"}}},
 		"does not respond": {Nodes: []admin.Node{{Release: "1.1.0"}, {Addr: "b:1", Unresponsive: true}}},
 		"is refused":       {Nodes: []admin.Node{{Release: admin.EarlierRelease, Addr: "b:1", Unresponsive: true}}},
 		"they differ": {
@@ -56,8 +58,15 @@ func TestUpgradeIsUnfinished(t *testing.T) {
 			Remarks: []admin.Problem{{Kind: admin.RemarkMixedReleases, What: "they differ"}},
 		},
 	} {
-		if got := fmt.Sprint(whyUnfinished(&st)); !strings.Contains(got, want) {
-			t.Errorf("got %s, want %q", got, want)
+		for _, asJSON := range []bool{false, true} {
+			err := reportUpgrade(io.Discard, admin.Format{}, whyUnfinished(&st), asJSON)
+			if want == "" && err == nil {
+				continue
+			}
+			exit, ok := errors.AsType[*exitError](err)
+			if want == "" || !ok || exit.code != exitAttention || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want %q with exit code %d", err, want, exitAttention)
+			}
 		}
 	}
 }

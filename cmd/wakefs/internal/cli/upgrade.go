@@ -1,7 +1,10 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -14,7 +17,7 @@ func newUpgrade() *cobra.Command {
 		Use:   "upgrade",
 		Short: "Check that an upgrade is finished",
 		Long: `Check that an upgrade is finished: that all nodes run one release, and that the metadata has the
-newest format.
+newest format. Otherwise the exit code is 7.
 
 The first upgraded node that leads raises an earlier format by itself, before it serves. While a
 node of release 0.10.0 leads, this command has that node raise the format.`,
@@ -29,23 +32,32 @@ node of release 0.10.0 leads, this command has that node raise the format.`,
 				return err
 			}
 
-			unfinished := whyUnfinished(&st)
-			if asJSON {
-				return printJSON(cmd.OutOrStdout(), struct {
-					admin.Format
-					Unfinished []string `json:"unfinished,omitempty"`
-				}{format, unfinished})
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "The metadata has format %d, the newest.\n", format.Newest)
-			for _, why := range unfinished {
-				fmt.Fprintf(cmd.OutOrStdout(), "The upgrade is not finished: %s.\n", readable(why))
-			}
-			return nil
+			return reportUpgrade(cmd.OutOrStdout(), format, whyUnfinished(&st), asJSON)
 		},
 	}
 	cmd.Flags().Bool("yes", false, "has no effect: the command never asks")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
+}
+
+// reportUpgrade prints the format, and fails if there are reasons why the upgrade is unfinished.
+func reportUpgrade(out io.Writer, format admin.Format, unfinished []string, asJSON bool) error {
+	if asJSON {
+		err := printJSON(out, struct {
+			admin.Format
+			Unfinished []string `json:"unfinished,omitempty"`
+		}{format, unfinished})
+		if err != nil {
+			return err
+		}
+	} else {
+		fmt.Fprintf(out, "The metadata has format %d, the newest.\n", format.Newest)
+	}
+
+	if len(unfinished) == 0 {
+		return nil
+	}
+	return &exitError{exitAttention, errors.New("the upgrade is not finished: " + readable(strings.Join(unfinished, "; ")))}
 }
 
 // whyUnfinished returns the reasons why the nodes are not known to run one release.
