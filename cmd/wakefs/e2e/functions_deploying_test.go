@@ -76,7 +76,7 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile(State+"/"+
 
 	for _, step := range []struct{ name, setUp, want string }{
 		{"link", "mkdir in elsewhere && ln -s /elsewhere state", "elsewhere 0\n"},
-		{"user", "remove state && install -d -o 1502 state", "elsewhere 0\nstate 1502\n"},
+		{"user", "rm state && install -d -o 1502 state", "elsewhere 0\nstate 1502\n"},
 		{"taken", "chown 0 state && mkdir state/f", "elsewhere 0\nstate 0\nstate/f 0\n"},
 	} {
 		n.prints(step.setUp, "")
