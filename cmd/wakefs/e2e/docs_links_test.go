@@ -126,12 +126,24 @@ func TestTroubleshootingQuotesExistingMessages(t *testing.T) {
 	}
 }
 
-// TestManualNamesExistingCode checks the tests and source paths that the manual mentions.
+// TestManualNamesExistingCode checks the tests and source paths that the manual mentions. The
+// paths that the changelog lists as removed must be gone, and all others must exist.
 func TestManualNamesExistingCode(t *testing.T) {
 	tests, _ := goSource(t)
 	testName := regexp.MustCompile(`\bTest[A-Z]\w+`)
 	sourcePath := regexp.MustCompile("`((?:fs|meta|chunks|mount|triggers|cmd|bench)/[\\w/.]+)`")
+	removals := regexp.MustCompile(`(?m)^\| removed \| successor \|\n(?:\|.*\n)+`)
+	firstCell := regexp.MustCompile(`(?m)^\|[^|]*`)
 	for name, text := range manualPages(t, repoRoot) {
+		text = removals.ReplaceAllStringFunc(text, func(table string) string {
+			removed := strings.Join(firstCell.FindAllString(table, -1), "")
+			for _, m := range sourcePath.FindAllStringSubmatch(removed, -1) {
+				if _, err := os.Stat(filepath.Join(repoRoot, m[1])); !os.IsNotExist(err) {
+					t.Errorf("%s lists %s as removed, but it exists", name, m[1])
+				}
+			}
+			return firstCell.ReplaceAllString(table, "")
+		})
 		for _, test := range testName.FindAllString(text, -1) {
 			if !strings.Contains(tests+text, "\nfunc "+test+"(") { // a page may show a test of its own
 				t.Errorf("%s names the test %s, which does not exist", name, test)
