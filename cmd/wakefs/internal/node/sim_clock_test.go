@@ -25,7 +25,7 @@ var (
 
 func init() {
 	left := map[string]bool{"sync.Mutex.Lock": true, "sync.RWMutex.RLock": true, "sync.RWMutex.Lock": true}
-	const maxReasons = 40 // Go 1.26 has 47, and the mutexes are near 23
+	const maxReasons = 40 // Go 1.27 has 47, and the mutexes are near 23
 	idle := unsafe.Slice(&waitReasonIsIdle[0], maxReasons)
 	for i, name := range unsafe.Slice(&waitReasonNames[0], maxReasons) {
 		if left[name] {
