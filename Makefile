@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 GO ?= go
-# An older Go switches to the toolchain of go.mod for some commands only: in 1.24, not for
+# An earlier patch release of Go switches to the toolchain of go.mod, but not for gofmt or
 # `go run PACKAGE@VERSION`. So all that follows calls that toolchain directly.
 export GOROOT := $(shell command -v $(GO) >/dev/null && $(GO) env GOROOT)
 ifneq ($(and $(GOROOT),$(wildcard $(GOROOT)/bin/go)),)

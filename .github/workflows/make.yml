@@ -16,7 +16,7 @@ jobs:
     name: ${{ inputs.target }}
     runs-on: ubuntu-24.04
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --volume /tmp:/tmp # mounts and namespaces; a real disk
     steps:
       - uses: actions/checkout@v5

@@ -22,7 +22,7 @@ jobs:
   publish:
     needs: test
     runs-on: ubuntu-24.04
-    container: golang:1.26-bookworm
+    container: golang:1.27-bookworm
     permissions:
       contents: write
     steps:

@@ -52,9 +52,9 @@ func (m machine) run(command string) (string, error) {
 
 func TestUnfitGoIsNamed(t *testing.T) {
 	for version, want := range map[string]string{
-		"":         "there is no go in PATH: install Go 1.21 or later",
-		"go1.19.8": "go1.19.8 is too old: install Go 1.21 or later",
-		"go1.24.4": "set GOTOOLCHAIN=auto",
+		"":         "there is no go in PATH: install Go 1.27 or later",
+		"go1.9.7":  "go1.9.7 is too old: install Go 1.27 or later",
+		"go1.26.8": "go1.26.8 is too old: install Go 1.27 or later",
 	} {
 		m := newMachine(t)
 		if version != "" {
@@ -64,6 +64,16 @@ func TestUnfitGoIsNamed(t *testing.T) {
 		out, err := m.run("make toolchain")
 		if first, _, _ := strings.Cut(out, "\n"); err == nil || !strings.Contains(first, want) {
 			t.Errorf("with %q: %v: %s", version, err, out)
+		}
+	}
+}
+
+func TestAnyPatchReleaseOfGoFits(t *testing.T) {
+	for _, version := range []string{"go1.27.0", "go1.27.12", "go1.28.0"} {
+		m := newMachine(t)
+		m.install("go", `[ "$1" != version ] || echo go version `+version+" linux/amd64")
+		if out, err := m.run("make toolchain"); err != nil {
+			t.Errorf("with %s: %v: %s", version, err, out)
 		}
 	}
 }
