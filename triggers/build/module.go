@@ -19,15 +19,15 @@ import (
 
 const (
 	ownModule = "github.com/wakefs/wakefs"
-	minGo     = "1.26.0"
+	minGo     = "1.27.0"
 	sumFile   = "go.sum"
 )
 
 // ownRequirements are the modules that triggers.GuestSource imports, as in our go.mod.
 var ownRequirements = map[string]string{
-	"github.com/bmatcuk/doublestar/v4": "v4.10.4",
-	"golang.org/x/image":               "v0.48.0",
-	"golang.org/x/text":                "v0.44.0",
+	"github.com/bmatcuk/doublestar/v4": "v4.10.9",
+	"golang.org/x/image":               "v0.49.0",
+	"golang.org/x/text":                "v0.45.0",
 }
 
 // ModuleText returns the go.mod of a new function.
