@@ -67,7 +67,7 @@ var allowed = map[string][]string{
 	"encoding/csv":         nil,
 	"encoding/gob":         nil,
 	"encoding/hex":         nil,
-	"encoding/json":        nil,
+	"encoding/json":        jsonOptions,
 	"encoding/pem":         nil,
 	"encoding/xml":         nil,
 	"errors":               nil,
@@ -148,6 +148,14 @@ var allowed = map[string][]string{
 	WakePath: {"NewContext", "End", "Invocation", "Host", "HostFile", "Outbound", "OpenFlag", "OpenRead",
 		"OpenWrite", "OpenCreate", "OpenExcl", "OpenTrunc", "Attr", "Change", "XattrFlag", "XattrAny", "XattrCreate",
 		"XattrReplace", "Commands"},
+}
+
+// jsonOptions are the names in encoding/json that only serve encoding/json/v2.
+var jsonOptions = []string{
+	"Options", "DefaultOptionsV1", "CallMethodsWithLegacySemantics", "FormatByteArrayAsArray",
+	"FormatBytesWithLegacySemantics", "FormatDurationAsNano", "MatchCaseSensitiveDelimiter", "MergeWithLegacySemantics",
+	"OmitEmptyWithLegacySemantics", "ParseBytesWithLooseRFC4648", "ParseTimeWithLooseRFC3339",
+	"ReportErrorsWithLegacySemantics", "StringifyWithLegacySemantics", "UnmarshalArrayFromAnyLength",
 }
 
 // isHidden reports whether scripts may not use a name of a package. A method is named TYPE.METHOD.

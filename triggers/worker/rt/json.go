@@ -38,7 +38,7 @@ func (e *textError) Unwrap() error { return e.error }
 
 // unwrapProxyError removes the json.MarshalerError that encoding/json adds to the error of a proxy.
 func unwrapProxyError(err error) error {
-	if m, ok := err.(*json.MarshalerError); ok && m.Type == reflect.TypeFor[proxy]() {
+	if m, ok := err.(*json.MarshalerError); ok && m.Type == reflect.TypeFor[*proxy]() {
 		return m.Err
 	}
 	return err

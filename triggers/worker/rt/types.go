@@ -313,8 +313,7 @@ func (p *Program) compiled(t *typeInfo) reflect.Type {
 	// The type has no name that scripts may use, so search the types of the symbols that they may
 	// use.
 	s := search{path: t.Path, name: name, seen: map[reflect.Type]bool{}}
-	public, _, _ := strings.Cut(t.Path, "/internal/") // has aliases for its internal types
-	for _, from := range append([]string{public}, p.file.Imports...) {
+	for _, from := range append([]string{publicPath(t.Path)}, p.file.Imports...) {
 		for symbol, v := range p.packages(from) {
 			if v.IsValid() && symbol[0] != '_' && s.find(v.Type()) {
 				return s.found
@@ -322,6 +321,15 @@ func (p *Program) compiled(t *typeInfo) reflect.Type {
 		}
 	}
 	panic(fmt.Sprintf("there is no type %s", t.Name))
+}
+
+// publicPath returns the package through whose aliases scripts reach the types of a package.
+func publicPath(importPath string) string {
+	if strings.HasPrefix(importPath, "encoding/json/") { // as in RawMessage = jsontext.Value
+		return "encoding/json"
+	}
+	public, _, _ := strings.Cut(importPath, "/internal/")
+	return public
 }
 
 // search looks for a type in the types of symbols.

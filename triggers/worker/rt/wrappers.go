@@ -24,7 +24,7 @@ func (p *Program) wrapper(v any, to reflect.Type) reflect.Type {
 	}
 	var best reflect.Type
 	methods := -1
-	public, _, _ := strings.Cut(to.PkgPath(), "/internal/") // as in Program.compiled
+	public := publicPath(to.PkgPath())
 	for _, path := range slices.Compact(slices.Sorted(slices.Values(append([]string{public, "io", "io/fs"},
 		p.file.Imports...)))) {
 		symbols := p.packages(path)

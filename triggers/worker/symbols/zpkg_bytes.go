@@ -22,6 +22,7 @@ func pkg_bytes(all map[string]map[string]reflect.Value) {
 		"ContainsRune":    reflect.ValueOf(bytes.ContainsRune),
 		"Count":           reflect.ValueOf(bytes.Count),
 		"Cut":             reflect.ValueOf(bytes.Cut),
+		"CutLast":         reflect.ValueOf(bytes.CutLast),
 		"CutPrefix":       reflect.ValueOf(bytes.CutPrefix),
 		"CutSuffix":       reflect.ValueOf(bytes.CutSuffix),
 		"Equal":           reflect.ValueOf(bytes.Equal),

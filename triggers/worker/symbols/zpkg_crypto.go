@@ -20,6 +20,7 @@ func pkg_crypto(all map[string]map[string]reflect.Value) {
 		"MD4":         reflect.ValueOf(crypto.MD4),
 		"MD5":         reflect.ValueOf(crypto.MD5),
 		"MD5SHA1":     reflect.ValueOf(crypto.MD5SHA1),
+		"MLDSAMu":     reflect.ValueOf(crypto.MLDSAMu),
 		"RIPEMD160":   reflect.ValueOf(crypto.RIPEMD160),
 		"SHA1":        reflect.ValueOf(crypto.SHA1),
 		"SHA224":      reflect.ValueOf(crypto.SHA224),

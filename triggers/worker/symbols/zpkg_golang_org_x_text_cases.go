@@ -21,7 +21,7 @@ func pkg_golang_org_x_text_cases(all map[string]map[string]reflect.Value) {
 		"NoLower":          reflect.ValueOf(&cases.NoLower).Elem(),
 		"Supported":        reflect.ValueOf(&cases.Supported).Elem(),
 		"Title":            reflect.ValueOf(cases.Title),
-		"UnicodeVersion":   reflect.ValueOf(constant.MakeFromLiteral("\"15.0.0\"", token.STRING, 0)),
+		"UnicodeVersion":   reflect.ValueOf(constant.MakeFromLiteral("\"17.0.0\"", token.STRING, 0)),
 		"Upper":            reflect.ValueOf(cases.Upper),
 
 		// type definitions

@@ -21,7 +21,7 @@ func pkg_golang_org_x_text_unicode_norm(all map[string]map[string]reflect.Value)
 		"NFD":                   reflect.ValueOf(norm.NFD),
 		"NFKC":                  reflect.ValueOf(norm.NFKC),
 		"NFKD":                  reflect.ValueOf(norm.NFKD),
-		"Version":               reflect.ValueOf(constant.MakeFromLiteral("\"15.0.0\"", token.STRING, 0)),
+		"Version":               reflect.ValueOf(constant.MakeFromLiteral("\"17.0.0\"", token.STRING, 0)),
 
 		// type definitions
 		"Form":       reflect.ValueOf((*norm.Form)(nil)),

@@ -17,7 +17,9 @@ func pkg_math_big(all map[string]map[string]reflect.Value) {
 		"Above":         reflect.ValueOf(big.Above),
 		"AwayFromZero":  reflect.ValueOf(big.AwayFromZero),
 		"Below":         reflect.ValueOf(big.Below),
+		"Ceil":          reflect.ValueOf(big.Ceil),
 		"Exact":         reflect.ValueOf(big.Exact),
+		"Floor":         reflect.ValueOf(big.Floor),
 		"Jacobi":        reflect.ValueOf(big.Jacobi),
 		"MaxBase":       reflect.ValueOf(constant.MakeFromLiteral("62", token.INT, 0)),
 		"MaxExp":        reflect.ValueOf(constant.MakeFromLiteral("2147483647", token.INT, 0)),
@@ -27,11 +29,13 @@ func pkg_math_big(all map[string]map[string]reflect.Value) {
 		"NewInt":        reflect.ValueOf(big.NewInt),
 		"NewRat":        reflect.ValueOf(big.NewRat),
 		"ParseFloat":    reflect.ValueOf(big.ParseFloat),
+		"Round":         reflect.ValueOf(big.Round),
 		"ToNearestAway": reflect.ValueOf(big.ToNearestAway),
 		"ToNearestEven": reflect.ValueOf(big.ToNearestEven),
 		"ToNegativeInf": reflect.ValueOf(big.ToNegativeInf),
 		"ToPositiveInf": reflect.ValueOf(big.ToPositiveInf),
 		"ToZero":        reflect.ValueOf(big.ToZero),
+		"Trunc":         reflect.ValueOf(big.Trunc),
 
 		// type definitions
 		"Accuracy":     reflect.ValueOf((*big.Accuracy)(nil)),

@@ -20,6 +20,7 @@ func pkg_strings(all map[string]map[string]reflect.Value) {
 		"ContainsRune":   reflect.ValueOf(strings.ContainsRune),
 		"Count":          reflect.ValueOf(strings.Count),
 		"Cut":            reflect.ValueOf(strings.Cut),
+		"CutLast":        reflect.ValueOf(strings.CutLast),
 		"CutPrefix":      reflect.ValueOf(strings.CutPrefix),
 		"CutSuffix":      reflect.ValueOf(strings.CutSuffix),
 		"EqualFold":      reflect.ValueOf(strings.EqualFold),
