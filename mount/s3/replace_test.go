@@ -10,6 +10,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/mount/s3"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 )
 
@@ -225,6 +226,10 @@ func TestUploadsOverAnotherUsersFileAreInHistory(t *testing.T) {
 func TestARenameOpensNoFile(t *testing.T) {
 	w := newWorld(t)
 	w.want("200", "PUT", "other", "")
+	w.want("200", "PUT", "site", "")
+	if err := s3.SetPublic(t.Context(), w.meta, "site", s3.PublicRead); err != nil {
+		t.Fatal(err)
+	}
 	ways := map[string]func(to string){
 		"copy": func(to string) { w.want("200", "PUT", to, "", "X-Amz-Copy-Source", "bkt/source") },
 		"multipart": func(to string) {
@@ -240,7 +245,8 @@ func TestARenameOpensNoFile(t *testing.T) {
 		bucket string
 		want   string
 	}{
-		{0o600, "bkt", "0:0 600"}, {0o660, "bkt", "0:0 640"}, {0o444, "bkt", "0:0 644"}, {0o600, "other", "0:0 644"},
+		{0o600, "bkt", "0:0 600"}, {0o660, "bkt", "0:0 640"}, {0o444, "bkt", "0:0 644"},
+		{0o600, "other", "0:0 600"}, {0o644, "other", "0:0 644"}, {0o600, "site", "0:0 644"},
 	} {
 		w.chmod("/bkt/source", c.mode)
 		for way, copyTo := range ways {
@@ -249,6 +255,9 @@ func TestARenameOpensNoFile(t *testing.T) {
 			w.has(to, "secret")
 			if got := w.rights("/" + to); got != c.want {
 				t.Errorf("%s is %s, want %s", to, got, c.want)
+			}
+			if c.bucket == "site" {
+				w.with("", "").want("200", "GET", to, "")
 			}
 		}
 	}
@@ -298,12 +307,31 @@ func TestARenameAdmitsNoNewReader(t *testing.T) {
 			w.chmod("/bkt/old/file", 0o640)
 		}
 		w.propose(closing(w.attr("/bkt/old").Ino, w.attr("/bkt/old/file").Ino))
-		w.want("200", "PUT", "bkt/new/file", "", "X-Amz-Copy-Source", "bkt/old/file")
-		for _, user := range []fs.Cred{{UID: 7, GID: 7}, {UID: 7}, {UID: 8, GID: 7}, {UID: 8}, {UID: 8, GID: 8}} {
-			couldRead := w.permits("/bkt/old", user, 1) && w.permits("/bkt/old/file", user, 4)
-			if w.permits("/bkt/new/file", user, 4) && !couldRead {
-				t.Errorf("%s: %v reads the copy, which is %s", name, user, w.rights("/bkt/new/file"))
+		w.want("200", "PUT", "other", "")
+		w.chmod("/other", 0o755)
+		for _, to := range []string{"bkt/new/file", "other/file"} {
+			w.want("200", "PUT", to, "", "X-Amz-Copy-Source", "bkt/old/file")
+			for _, user := range []fs.Cred{{UID: 7, GID: 7}, {UID: 7}, {UID: 8, GID: 7}, {UID: 8}, {UID: 8, GID: 8}} {
+				couldRead := w.permits("/bkt/old", user, 1) && w.permits("/bkt/old/file", user, 4)
+				if w.permits("/"+to, user, 4) && !couldRead {
+					t.Errorf("%s: %v reads %s, which is %s", name, user, to, w.rights("/"+to))
+				}
 			}
+		}
+	}
+}
+
+func TestACopyOutOfAClosedBucketStaysClosed(t *testing.T) {
+	w := newWorld(t)
+	w.want("200", "PUT", "other", "")
+	w.chmod("/other", 0o755)
+	w.want("200", "PUT", "bkt/file", "secret")
+	for mode, want := range map[uint32]bool{0o750: false, 0o755: true} {
+		w.chmod("/bkt", mode)
+		to := fmt.Sprintf("other/%o", mode)
+		w.want("200", "PUT", to, "", "X-Amz-Copy-Source", "bkt/file")
+		if got := w.permits("/"+to, fs.Cred{UID: 8, GID: 8}, 4); got != want {
+			t.Errorf("that another user reads %s is %v", to, got)
 		}
 	}
 }

@@ -8,15 +8,19 @@ import (
 	"github.com/wakefs/wakefs/fs/acl"
 )
 
-// Clients rename by copying, so a copy within a bucket passes the barriers of its source; see
-// acl.Confine. A copy into another bucket is how they publish, and is a new file like any other.
+// Clients rename by copying, so a copy passes the barriers of its source; see acl.Confine. Only a
+// copy from elsewhere into a public bucket is meant to publish, and is a new file like any other.
 
 // Barriers returns those that count for a copy of src, which from names, in a bucket. ErrChanged
 // means that src is gone.
 func (s *Store) Barriers(ctx context.Context, src *Object, from *Ref, bucket string) ([]acl.Barrier, error) {
-	if from.Bucket != bucket {
-		return nil, nil
+	if from.Bucket != bucket && mayBePublic(bucket) {
+		target, err := s.Bucket(ctx, fs.Cred{}, bucket)
+		if err != nil || target.Public() != "" {
+			return nil, err
+		}
 	}
+
 	all, err := s.wayThrough(ctx, src.folders)
 	if err == nil {
 		var own acl.Barrier
