@@ -33,6 +33,7 @@ type handle struct {
 	// The thread and the process that have written last, or 0; see unfinished.go.
 	thread, writer atomic.Uint32
 	watched        atomic.Pointer[watchedProcess] // the writer, or before a write the opener
+	compared       atomic.Bool                    // the writer is one of comparers, and not the opener
 
 	opener    smbd.Kind   // immutable; see samba.go
 	abandoned atomic.Bool // smbd has closed it without a connection

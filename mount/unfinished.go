@@ -3,8 +3,8 @@ package mount
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"fmt"
+	"regexp"
 	"strconv"
 
 	"golang.org/x/sys/unix"
@@ -13,9 +13,11 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 )
 
-// The mount reports that a writer has broken off (client.Handle.BreakOff) if a write fails, or if
-// the process that has written last through a handle is killed with the file open. To create or
-// truncate the file counts as a write. Appends do not, because loggers usually end by a signal.
+// The mount reports that a writer has broken off (client.Handle.BreakOff) if a write fails, or if a
+// writer is killed or exits with an error while it has the file open. The writers of a handle are
+// the process that has written last, and the process that has opened the handle, such as a script
+// whose commands write for it. To create or truncate the file counts as a write. Appends do not,
+// because loggers usually end by a signal. A later write takes the report back.
 //
 // A writer is judged when it lets go of the file: at the close of a descriptor, or at the release
 // if it has written since, through a mapping or an io_uring.
@@ -27,7 +29,11 @@ func (m *Mount) noteWrite(fh uint64, o *handle, thread uint32, err error) {
 		m.noteUnseen(unseenNamespace)
 	}
 	if o.thread.Swap(thread) != thread {
-		m.setWriter(fh, o, m.threads.processOf(thread))
+		process := m.threads.processOf(thread)
+		if process != o.writer.Load() {
+			o.compared.Store(process != o.file.Process() && comparers.MatchString(programOf(process)))
+		}
+		m.setWriter(fh, o, process)
 		m.watchWriter(o)
 	}
 }
@@ -73,22 +79,27 @@ func noteFailure(o *handle, err error) {
 	}
 }
 
-// noteClose judges the writer if one of its threads lets go of the file because it exits.
-func (m *Mount) noteClose(o *handle, thread uint32) (doubt string) {
-	writer := o.writer.Load()
-	if writer == 0 || writer == fs.UnknownProcess {
-		return ""
+// noteClose judges a writer if one of its threads lets go of the file because it exits.
+func (m *Mount) noteClose(o *handle, thread uint32) {
+	last := o.writer.Load()
+	if last == 0 {
+		return
 	}
-
 	e, exiting := exitOf(thread)
-	if !exiting || !hasThread(writer, thread) {
-		return ""
+	if !exiting {
+		return
 	}
 
-	if hidesStatus(thread) {
-		m.noteUnseen(unseenStatus)
+	for _, writer := range []uint32{last, o.file.Process()} {
+		if writer == 0 || writer == fs.UnknownProcess || !hasThread(writer, thread) {
+			continue
+		}
+		if hidesStatus(thread) {
+			m.noteUnseen(unseenStatus)
+		}
+		judge(o, programOf(writer), e)
+		return
 	}
-	return judge(o, programOf(writer), e)
 }
 
 // noteRelease judges a writer that has ended, unless it has closed the file after its last write.
@@ -100,29 +111,24 @@ func (m *Mount) noteRelease(o *handle) {
 	}
 
 	if program, e, ended := p.exit(); ended {
-		m.noteDoubt(m.ctx, o, judge(o, program, e))
+		judge(o, program, e)
 	}
 }
 
-// judge reports a writer that has broken off. Of another that has failed, it returns the exit code
-// in a sentence: many programs, such as diff, write all and then exit with 1.
-func judge(o *handle, program string, e exit) (doubt string) {
-	if reason := whyBrokenOff(program, e); reason != "" {
-		o.file.BreakOff(reason)
-		return ""
-	}
-	return e.failure(program)
-}
-
-// noteDoubt stores what judge has returned, for the logs of the functions that get the file.
-func (m *Mount) noteDoubt(ctx context.Context, o *handle, doubt string) {
-	if doubt == "" {
+// judge reports a writer that has broken off.
+func judge(o *handle, program string, e exit) {
+	// A wrapper such as sudo passes on the exit code of the comparer that has written for it.
+	if e.status.ExitStatus() == 1 && o.compared.Load() {
 		return
 	}
-	if err := o.file.NoteExit(ctx, doubt); err != nil {
-		m.log.Info("cannot record how the writer of a file has ended", "ino", o.file.Ino(), "exit", doubt, "err", err)
+	if reason := whyBrokenOff(program, e); reason != "" {
+		o.file.BreakOff(reason)
 	}
 }
+
+// comparers matches diff, cmp, grep and their variants. Their exit code 1 is a result: the files
+// differ, or no line matches. They report errors with 2.
+var comparers = regexp.MustCompile(`^((z|bz|lz|xz|zstd)?(diff|cmp|[ef]?grep)|diff3|sdiff|rgrep|rg)$`)
 
 // whyBrokenOff says why the file that a program has open at its exit is incomplete, or returns "".
 func whyBrokenOff(program string, e exit) string {
@@ -134,18 +140,11 @@ func whyBrokenOff(program string, e exit) string {
 	if signal := e.signal(); signal != 0 {
 		return fmt.Sprintf("%s was ended by %s", subject(program), cmp.Or(unix.SignalName(signal), signal.String()))
 	}
-	if program == "scp" { // it catches the signals, and closes each file that it has completed
-		return e.failure(program)
-	}
-	return ""
-}
-
-// failure describes an exit code other than 0, or returns "".
-func (e exit) failure(program string) string {
-	if e.status.ExitStatus() <= 0 {
+	code := e.status.ExitStatus()
+	if code <= 0 || code == 1 && comparers.MatchString(program) {
 		return ""
 	}
-	return fmt.Sprintf("%s exited with code %d and the file open", subject(program), e.status.ExitStatus())
+	return fmt.Sprintf("%s exited with code %d before it closed the file", subject(program), code)
 }
 
 // subject names a program in a sentence. Its name is empty if it was gone before the mount asked.

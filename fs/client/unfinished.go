@@ -122,32 +122,3 @@ func (f *file) dueMark() fs.Op {
 	}
 	return fs.BreakOff(f.ino, f.mu.unfinished)
 }
-
-// NoteExit commits the file's writes, and stores with them how a writer has ended that may have
-// completed the file; see fs.NoteExit. Call it before Release. It does nothing to a file that is
-// unfinished, or has not changed since it was last announced.
-func (h *Handle) NoteExit(ctx context.Context, text string) error {
-	f := h.f
-	f.mu.Lock()
-	willArrive := h.flags&Write != 0 && f.mu.arrival.isDue() && f.mu.unfinished == ""
-	f.mu.Unlock()
-	if !willArrive {
-		return nil
-	}
-	if err := f.commit(ctx, flushOptions{wait: fs.Accepted}); err != nil {
-		return err
-	}
-
-	return f.c.finish(ctx, func(ctx context.Context) error {
-		f.flush.Lock()
-		defer f.flush.Unlock()
-		a, err := f.c.meta.GetAttr(ctx, f.ino)
-		if err != nil {
-			return err
-		}
-
-		_, err = f.propose(ctx, f.c.newTx(nil, fs.NoteExit(&a, text)), fs.Accepted)
-		f.invalidate()
-		return err
-	})
-}

@@ -25,10 +25,7 @@ func (n *testNode) unfinishedReason(name string) string {
 	}
 	n.must(err)
 
-	content, reason, _ := strings.Cut(string(mark[:size]), " ")
-	if strings.HasSuffix(content, "?") { // see fs.NoteExit
-		return ""
-	}
+	_, reason, _ := strings.Cut(string(mark[:size]), " ")
 	return reason
 }
 
@@ -160,7 +157,6 @@ for _ in range(8): threading.Thread(target=signal.pause).start()
 os.write(os.open("threads", os.O_CREAT | os.O_WRONLY), b"whole")
 os._exit(0)'`
 	for name, script := range map[string]string{
-		"failure":   `sh -c 'printf whole; exit 1' > failure || true`,
 		"log":       `sh -c 'printf whole; kill -9 $$' >> log || true`,
 		"inherited": `{ printf whole; sh -c 'kill -9 $$' || true; } > inherited`,
 		"continued": `{ sh -c 'printf wh; kill -9 $$' || true; printf ole; } > continued`,
@@ -220,6 +216,8 @@ func TestKeeperRemembersWriters(t *testing.T) {
 	k := newNode(t).keep()
 	k.deployPublish()
 	end := k.stalledWriter(watched+"after", copyInput, "half")
+	const failsLater = `trap 'exit 3' USR1; exec > "$0"; head -c 4; while :; do sleep 0.1; done`
+	fail := k.stalledWriter(watched+"script", failsLater, "half")
 	whole := k.buffered(watched + "whole")
 
 	before, err := os.Create(k.path(watched + "before"))
@@ -232,10 +230,12 @@ func TestKeeperRemembersWriters(t *testing.T) {
 
 	k.restart(unix.SIGKILL)
 	end(unix.SIGKILL)
+	fail(unix.SIGUSR1)
 	k.must(errors.Join(before.Close(), whole.Close()))
 
 	k.holdsBack("before", `"sh" was ended by SIGKILL`)
 	k.holdsBack("after", `"cp" was ended by SIGKILL`)
+	k.holdsBack("script", `"sh" exited with code 3`)
 	k.expect("whole", "buffered")
 }
 

@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // These programs write to the file $0 after they have closed its only descriptor. They copy a line
@@ -75,15 +73,6 @@ func (n *testNode) runWriter(name, script, content, exitCode string) {
 	}
 }
 
-func (n *testNode) logsExit(name, text string) {
-	n.t.Helper()
-	testkit.Until(n.t, "the log names the exit code for "+name, func() bool {
-		_, rest, _ := strings.Cut(n.ok("function", "logs", "publish"), watched+name+`" may be incomplete: `)
-		line, _, _ := strings.Cut(rest, "\n")
-		return strings.Contains(line, text)
-	})
-}
-
 // skipWithoutExitStatus skips a test unless a pidfd says how its process has ended.
 func skipWithoutExitStatus(t *testing.T) {
 	pidfd := -1
@@ -117,9 +106,8 @@ func TestWritersWithoutDescriptorsAreJudged(t *testing.T) {
 			n.runWriter(name+"-done", script, "whole\n", "0")
 			n.expect(name+"-done", "whole\n")
 
-			n.runWriter(name+"-failed", script, "whole\n", "3")
-			n.expect(name+"-failed", "whole\n")
-			n.logsExit(name+"-failed", "exited with code 3")
+			n.runWriter(name+"-failed", script, "half\n", "3")
+			n.holdsBack(name+"-failed", "exited with code 3")
 		})
 	}
 	n.stop()
@@ -157,6 +145,35 @@ func TestInterruptedScpIsHeld(t *testing.T) {
 	n.stop()
 }
 
+func TestFailedWritersAreHeld(t *testing.T) {
+	n := startNode(t)
+	n.deployPublish()
+	n.script(`seq 100000 | gzip > rows.gz; head -c 50000 rows.gz > cut.gz; echo half > source`)
+
+	for _, tt := range []struct{ name, script, reason string }{
+		{"gzip", `gzip -dc cut.gz > $0`, `"gzip" exited with code 1`},
+		{"python", `python3 -c 'print("half"); raise OSError' > $0`, "exited with code 1"},
+		{"script", `(set -e; cat source; false; cat source) > $0`, `"bash" exited with code 1`},
+		{"absent", `./no-such-program > $0`, `"bash" exited with code 127`},
+		{"comparer", `(grep half source; exit 2) > $0`, `"bash" exited with code 2`},
+	} {
+		writer := exec.CommandContext(t.Context(), "bash", "-c", tt.script, n.path(watched+tt.name))
+		writer.Dir = n.dir
+		if writer.Run() == nil {
+			t.Fatalf("%s has succeeded", tt.script)
+		}
+		n.holdsBack(tt.name, tt.reason)
+	}
+
+	const advice = `"gzip" exited with code 1 before it closed the file; write it again`
+	if files := n.ok("function", "files", "publish"); !strings.Contains(files, advice) {
+		t.Errorf("the list does not say what happened and what to do:\n%s", files)
+	}
+	n.script(`echo whole | gzip | gzip -dc > %q`, n.path(watched+"gzip"))
+	n.expect("gzip", "whole\n")
+	n.stop()
+}
+
 // TestOrdinaryWritersAreNotHeld has programs write the file $f, each with its last line "whole".
 func TestOrdinaryWritersAreNotHeld(t *testing.T) {
 	n := startNode(t)
@@ -183,10 +200,11 @@ func TestOrdinaryWritersAreNotHeld(t *testing.T) {
 		"group":    `{ printf wh; sh -c 'printf o; exit 1' || true; echo le; } > $f`,
 		"thenkill": `sh -c 'echo whole > $0; kill -9 $$' $f || true`,
 		"diff":     `diff --new-line-format=%L /dev/null source > $f || test $? = 1`,
-		"grep":     `grep -hs whole source missing > $f || test $? = 2`,
-		"cat-1":    `cat source missing > $f 2> /dev/null || test $? = 1`,
-		"sh-1":     `sh -c 'echo whole; exit 1' > $f || test $? = 1`,
-		"python-1": `python3 -c 'print("whole"); exit(1)' > $f || test $? = 1`,
+		"wrapper":  `bash -c '(diff --new-line-format=%L /dev/null source; exit $?) > $0' $f || test $? = 1`,
+		"grep":     `grep whole source > $f`,
+		"closed":   `sh -c 'echo whole > $0; exit 1' $f || test $? = 1`,
+		"log":      `sh -c 'echo whole; exit 1' >> $f || test $? = 1`,
+		"helper":   `bash -c '(echo whole; sh -c "exit 1"; exit 0) > $0' $f`,
 	}
 	n.must(os.WriteFile(n.dir+"/mapping", []byte(writesMapping), 0o644))
 	for name, script := range writers {
@@ -196,11 +214,9 @@ func TestOrdinaryWritersAreNotHeld(t *testing.T) {
 		n.expect(name, "whole\n")
 	}
 
-	n.logsExit("sh-1", `"sh" exited with code 1 and the file open`)
-	n.logsExit("python-1", "exited with code 1")
-	if logs := n.ok("function", "logs", "publish"); strings.Contains(logs, `group" may be`) {
-		t.Errorf("the log blames a writer that was not the last:\n%s", logs)
-	}
+	n.script(`bash -c 'zgrep absent source.gz > $0' %q || test $? = 1`, n.path(watched+"no-match"))
+	n.expect("no-match", "")
+
 	if dead := n.ok("function", "dead"); strings.Contains(dead, watched) {
 		t.Errorf("files are held:\n%s", dead)
 	}
