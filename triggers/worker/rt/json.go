@@ -23,6 +23,9 @@ type jsonField struct {
 	typ                         *typeInfo
 	tagged                      bool
 	omitEmpty, omitZero, quoted bool
+	// rest is set for a map or a RawMessage with the option ,embed. It holds the members that have no
+	// field, and has no name.
+	rest bool
 }
 
 // textError is a json.MarshalerError whose message names a method other than MarshalJSON.
@@ -162,9 +165,6 @@ func (p *Program) encodeValue(b *bytes.Buffer, t *typeInfo, x reflect.Value) err
 		b.Write(text)
 		return err
 	}
-	if t.Kind == reflect.Map && t.Path == "" && !p.isKey(p.types[t.Key]) {
-		return &json.UnsupportedTypeError{Type: p.shown(t)}
-	}
 	null := (t.Kind == reflect.Pointer || t.Kind == reflect.Map || t.Kind == reflect.Slice) && x.IsNil()
 	if done, err := p.encodeByMethod(b, t, x, null && t.Kind == reflect.Pointer); done {
 		return err
@@ -251,7 +251,7 @@ func (p *Program) encodeByMethod(b *bytes.Buffer, t *typeInfo, x reflect.Value, 
 			err = json.Compact(b, text)
 		}
 		if err != nil {
-			err = &json.MarshalerError{Type: p.shown(t), Err: err}
+			err = &json.MarshalerError{Type: p.shownReceiver(t), Err: err}
 			if name != "MarshalJSON" {
 				err = &textError{err, name}
 			}
@@ -261,6 +261,14 @@ func (p *Program) encodeByMethod(b *bytes.Buffer, t *typeInfo, x reflect.Value, 
 	return false, nil
 }
 
+// shownReceiver returns the type that an error of a method of t names: always a pointer.
+func (p *Program) shownReceiver(t *typeInfo) reflect.Type {
+	if t.Kind == reflect.Pointer {
+		return p.shown(t)
+	}
+	return namedType{reflect.PointerTo(p.rep(t.id)), "*" + p.typeName(t)}
+}
+
 func (p *Program) encodeStruct(b *bytes.Buffer, t *typeInfo, x reflect.Value) error {
 	b.WriteByte('{')
 	first := true
@@ -268,6 +276,12 @@ func (p *Program) encodeStruct(b *bytes.Buffer, t *typeInfo, x reflect.Value) er
 		v, ok := at(x, f.index)
 		if !ok || f.omitEmpty && isEmpty(v) || f.omitZero && p.isZero(f.typ, v) {
 			continue
+		}
+		if f.rest {
+			if err := p.encodeRest(b, f.typ, v, first); err != nil {
+				return err
+			}
+			break
 		}
 		if !first {
 			b.WriteByte(',')
@@ -288,6 +302,28 @@ func (p *Program) encodeStruct(b *bytes.Buffer, t *typeInfo, x reflect.Value) er
 		}
 	}
 	b.WriteByte('}')
+	return nil
+}
+
+// encodeRest writes the members in x, which is a jsonField.rest. first means that none precede them.
+func (p *Program) encodeRest(b *bytes.Buffer, t *typeInfo, x reflect.Value, first bool) error {
+	if held := reflect.Indirect(x); !held.IsValid() || held.Len() == 0 {
+		return nil
+	}
+	var object bytes.Buffer
+	if err := p.encodeValue(&object, t, x); err != nil {
+		return err
+	}
+	members, isObject := bytes.CutPrefix(object.Bytes(), []byte("{"))
+	if !isObject {
+		return &json.UnsupportedValueError{Str: "embedded raw value must be a JSON object"}
+	}
+
+	members = members[:len(members)-1]
+	if !first && len(members) > 0 {
+		b.WriteByte(',')
+	}
+	b.Write(members)
 	return nil
 }
 
@@ -363,16 +399,15 @@ func isName(k reflect.Kind) bool {
 	return k == reflect.String || k >= reflect.Int && k <= reflect.Uintptr
 }
 
-// isKey reports whether map keys of type t can be object keys.
-func (p *Program) isKey(t *typeInfo) bool {
-	return isName(t.Kind) || returns(t.calls["MarshalText"], bytesType, errorType) ||
-		p.rep(t.id).Implements(reflect.TypeFor[encoding.TextMarshaler]())
-}
-
 // keyText returns a map key as an object key.
 func (p *Program) keyText(t *typeInfo, k reflect.Value) (string, error) {
 	if k.Kind() == reflect.String {
 		return k.String(), nil
+	}
+	if k.Kind() == reflect.Interface {
+		if own, x := p.info(Unwrap(k.Interface())); own != nil && (own.Name != "" || own.Kind == reflect.Pointer) {
+			return p.keyText(own, x)
+		}
 	}
 	if fn, recv := p.coder(t, k, "MarshalText", bytesType, errorType); fn.IsValid() {
 		out := fn.Call([]reflect.Value{recv})
@@ -389,7 +424,15 @@ func (p *Program) keyText(t *typeInfo, k reflect.Value) (string, error) {
 	case k.CanUint():
 		return strconv.FormatUint(k.Uint(), 10), nil
 	}
-	return "", &json.UnsupportedTypeError{Type: p.shown(t)}
+
+	// Package encoding/json formats or refuses any other key.
+	m := reflect.MakeMap(reflect.MapOf(k.Type(), reflect.TypeFor[int]()))
+	m.SetMapIndex(k, reflect.ValueOf(0))
+	text, err := marshal(m.Interface())
+	if err != nil {
+		return "", err
+	}
+	return unquote(text[len("{") : len(text)-len(":0}")]), nil
 }
 
 // jsonFields returns the fields of a struct and of the structs embedded in it. Among fields with
@@ -417,7 +460,9 @@ func (p *Program) jsonFields(t *typeInfo) []jsonField {
 				}
 				tag := reflect.StructTag(f.Tag).Get("json")
 				name, options, _ := strings.Cut(tag, ",")
-				embedded := f.Embedded && inner.Kind == reflect.Struct && inner.Path == ""
+				has := func(o string) bool { return slices.Contains(strings.Split(options, ","), o) }
+				embed := name == "" && has("embed") && exported(f.Name)
+				embedded := (f.Embedded || embed) && inner.Kind == reflect.Struct && inner.Path == ""
 				if tag == "-" || !exported(f.Name) && !embedded {
 					continue
 				}
@@ -431,9 +476,15 @@ func (p *Program) jsonFields(t *typeInfo) []jsonField {
 				if !exported(f.Name) {
 					continue
 				}
-				has := func(o string) bool { return slices.Contains(strings.Split(options, ","), o) }
-				all = append(all, jsonField{cmp.Or(name, f.Name), index, ft, name != "", has("omitempty"), has("omitzero"),
-					has("string") && (inner.Kind <= reflect.Float64 || inner.Kind == reflect.String)})
+				if embed && p.holdsMembers(inner) {
+					all = append(all, jsonField{index: index, typ: ft, rest: true})
+					continue
+				}
+				all = append(all, jsonField{
+					name: cmp.Or(name, f.Name), index: index, typ: ft, tagged: name != "",
+					omitEmpty: has("omitempty"), omitZero: has("omitzero"),
+					quoted: has("string") && (inner.Kind <= reflect.Float64 || inner.Kind == reflect.String),
+				})
 			}
 		}
 	}
@@ -451,6 +502,17 @@ func (p *Program) jsonFields(t *typeInfo) []jsonField {
 		}
 	}
 	slices.SortStableFunc(fields, func(a, b jsonField) int { return slices.Compare(a.index, b.index) })
+	if i := slices.IndexFunc(fields, func(f jsonField) bool { return f.rest }); i >= 0 {
+		fields = slices.Concat(fields[:i], fields[i+1:], fields[i:i+1]) // its members come last
+	}
 	t.fields.Store(&fields)
 	return fields
+}
+
+var rawType = reflect.TypeFor[json.RawMessage]()
+
+// holdsMembers reports whether a value of type t can hold any members of an object.
+func (p *Program) holdsMembers(t *typeInfo) bool {
+	rep := p.rep(t.id)
+	return rep == rawType || rep.Kind() == reflect.Map && rep.Key().Kind() == reflect.String
 }

@@ -55,7 +55,7 @@ func (p *Program) unmarshal(data []byte, target any) error {
 	if err := json.Unmarshal(data, new(json.RawMessage)); err != nil {
 		return err
 	}
-	return decoding{Program: p}.into(target, data, 0)
+	return decoding{Program: p}.into(target, data)
 }
 
 // decodeNext implements json.Decoder.Decode.
@@ -63,17 +63,15 @@ func (p *Program) decodeNext(d *json.Decoder, target any) error {
 	if t, _ := p.info(target); t == nil {
 		return d.Decode(target)
 	}
-	before := d.InputOffset()
 	var raw json.RawMessage
 	if err := d.Decode(&raw); err != nil {
 		return err
 	}
-	return p.optionsOf(d).into(target, raw, int(d.InputOffset()-before)-len(raw))
+	return p.optionsOf(d).into(target, raw)
 }
 
-// into decodes valid JSON into what target points to. blanks is the length of the whitespace before
-// data, which counts toward the offsets in errors.
-func (d decoding) into(target any, data []byte, blanks int) error {
+// into decodes valid JSON into what target points to.
+func (d decoding) into(target any, data []byte) error {
 	t, x := d.info(target)
 	if t == nil {
 		return d.plain(data, target)
@@ -81,10 +79,8 @@ func (d decoding) into(target any, data []byte, blanks int) error {
 	if x.Kind() != reflect.Pointer || x.IsNil() {
 		return &json.InvalidUnmarshalError{Type: d.shown(t)}
 	}
-	r := &jsonReader{decoding: d, data: data, blanks: blanks}
-	if err := r.value(t, x); err != nil {
-		return r.placed(err)
-	}
+	r := &jsonReader{decoding: d, data: data, root: d.types[t.Elem]}
+	r.value(t, x, false)
 	return r.problem
 }
 

@@ -1,9 +1,11 @@
 package rt
 
 import (
+	"bytes"
 	"encoding"
-	"encoding/base64"
 	"encoding/json"
+	"encoding/json/jsontext"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -19,30 +21,50 @@ type jsonReader struct {
 	decoding
 	data    []byte
 	at      int
-	blanks  int       // bytes of whitespace before data
 	exact   bool      // decoding again, to report an encoding/json error with the script's types
-	problem error     // the first type mismatch; decoding continues after it
-	within  *typeInfo // the struct whose field is being decoded
-	path    []string  // the field names that lead to the value
+	problem error     // the first error; decoding continues after it
+	root    *typeInfo // the type of the whole value
+	path    []jsonStep
 }
 
-// add records an error about one value, if it is the first.
+// jsonStep leads from an object to a member, or from an array to an element.
+type jsonStep struct {
+	name  string
+	index int // -1 for a member
+}
+
+var pointerEscapes = strings.NewReplacer("~", "~0", "/", "~1") // of RFC 6901
+
+func (s jsonStep) String() string {
+	if s.index < 0 {
+		return pointerEscapes.Replace(s.name)
+	}
+	return strconv.Itoa(s.index)
+}
+
+// add records an error, if it is the first.
 func (r *jsonReader) add(err error) {
 	if r.problem == nil {
-		r.problem = r.placed(err)
+		r.problem = err
 	}
 }
 
-// placed adds the struct and the field path to an error about a value.
-func (r *jsonReader) placed(err error) error {
-	if e, ok := err.(*json.UnmarshalTypeError); ok && r.within != nil {
-		e.Struct = r.shortName(r.within)
-		if e.Field != "" {
-			r.path = append(r.path, e.Field)
-		}
-		e.Field = strings.Join(r.path, ".")
+// addHere records an error about the current value, or about a part of it, with the path to it.
+func (r *jsonReader) addHere(e *json.UnmarshalTypeError) {
+	if r.problem != nil {
+		return
 	}
-	return err
+	var path []string
+	for _, step := range r.path {
+		path = append(path, step.String())
+	}
+	if e.Field != "" {
+		path = append(path, e.Field)
+	}
+	if len(path) > 0 {
+		e.Struct, e.Field = r.shortName(r.root), strings.Join(path, ".")
+	}
+	r.problem = e
 }
 
 // shortName returns the name of a type without its package.
@@ -55,9 +77,26 @@ func (p *Program) shortName(t *typeInfo) string {
 	return name[strings.LastIndexByte(head, '.')+1:]
 }
 
-// mismatch records that a value does not fit type t.
-func (r *jsonReader) mismatch(value string, t *typeInfo, offset int) {
-	r.add(&json.UnmarshalTypeError{Value: value, Type: r.shown(t), Offset: int64(offset + r.blanks)})
+// mismatch records that a value does not fit type t. cause may be nil.
+func (r *jsonReader) mismatch(value string, t *typeInfo, offset int, cause error) {
+	r.addHere(&json.UnmarshalTypeError{Value: value, Type: r.shown(t), Offset: int64(offset), Err: cause})
+}
+
+// kindOfJSON names the kind of the value that begins with c.
+func kindOfJSON(c byte) string {
+	switch c {
+	case '{':
+		return "object"
+	case '[':
+		return "array"
+	case '"':
+		return "string"
+	case 't', 'f':
+		return "bool"
+	case 'n':
+		return "null"
+	}
+	return "number"
 }
 
 // space skips whitespace and returns the next byte.
@@ -103,17 +142,13 @@ func (r *jsonReader) skip() []byte {
 	return r.data[begin:]
 }
 
-// unquote returns the text of a JSON string.
-func unquote(item []byte) (string, bool) {
-	if len(item) < 2 || item[0] != '"' {
-		return "", false
+// unquote returns the text of a valid JSON string.
+func unquote(item []byte) string {
+	if s := item[1 : len(item)-1]; !slices.Contains(s, '\\') && utf8.Valid(s) {
+		return string(s)
 	}
-	if s := item[1 : len(item)-1]; strings.IndexByte(string(item), '\\') < 0 && utf8.Valid(s) {
-		return string(s), item[len(item)-1] == '"'
-	}
-	var s string
-	err := json.Unmarshal(item, &s)
-	return s, err == nil
+	text, _ := jsontext.AppendUnquote(nil, item) // its error says that it replaced invalid UTF-8
+	return string(text)
 }
 
 // place is the destination of a value: a non-pointer variable, or a script's unmarshaling method.
@@ -165,83 +200,107 @@ func (r *jsonReader) find(t *typeInfo, x reflect.Value, null bool) (to place) {
 	return place{t: t, x: x}
 }
 
-// value decodes the value at the current offset into x, of type t. It returns only errors that end
-// the decoding.
-func (r *jsonReader) value(t *typeInfo, x reflect.Value) error {
+var errNoString = errors.New("JSON value must be string type")
+
+// value decodes the value at the current offset into x, of type t. quoted means that x is a field
+// with the option ,string.
+func (r *jsonReader) value(t *typeInfo, x reflect.Value, quoted bool) {
 	c := r.space()
 	if !x.IsValid() {
 		r.skip()
-		return nil
+		return
 	}
-	if c != '{' && c != '[' {
-		return r.literal(t, x, r.skip(), false)
-	}
-	kind := map[byte]string{'{': "object", '[': "array"}[c]
-	to := r.find(t, x, false)
+
+	to := r.find(t, x, c == 'n')
+	isInterface := to.t.Kind == reflect.Interface
 	switch {
+	case to.text && c == '"':
+		r.add(to.read([]byte(unquote(r.skip()))))
 	case to.text:
-		r.mismatch(kind, t, r.at+1)
-		r.skip()
-		return nil
+		r.refuse(to.t, errNoString)
 	case to.fn.IsValid():
-		return to.read(r.skip())
-	case to.t.Path != "" || to.t.Kind == reflect.Interface && len(to.t.Methods) == 0:
-		return r.compiled(r.skip(), to.x)
+		r.add(to.read(r.skip()))
+	case isInterface && to.t.Path == "" && len(to.t.Methods) > 0 && c != 'n':
+		r.mismatch(kindOfJSON(c), to.t, r.at, nil)
+		r.skip()
+	case to.t.Path != "" || isInterface:
+		r.compiled(r.skip(), to, quoted)
+	case c != '{' && c != '[':
+		if item := r.skip(); quoted || !setLiteral(to.x, item) {
+			r.compiled(item, to, quoted)
+		}
 	case !r.exact && r.jsonPlain(to.t, true):
-		return r.delegate(to.t, to.x)
+		r.delegate(to.t, to.x)
 	case c == '[' && (to.t.Kind == reflect.Slice || to.t.Kind == reflect.Array):
-		return r.list(to.t, to.x)
+		r.list(to.t, to.x)
 	case c == '{' && to.t.Kind == reflect.Struct:
-		return r.object(func(name string, _ int) error { return r.field(to.t, to.x, name) })
-	case c == '{' && to.t.Kind == reflect.Map && r.takesNames(r.types[to.t.Key]):
+		r.object(func(name string, end int) { r.field(to.t, to.x, name, end) })
+	case c == '{' && to.t.Kind == reflect.Map:
 		if to.x.IsNil() {
 			to.x.Set(reflect.MakeMap(to.x.Type()))
 		}
-		return r.object(func(name string, begin int) error { return r.entry(to.t, to.x, name, begin) })
+		r.object(func(name string, end int) { r.entry(to.t, to.x, name, end) })
+	default:
+		r.refuse(to.t, nil)
 	}
-	r.mismatch(kind, to.t, r.at+1)
-	r.skip()
-	return nil
+}
+
+// refuse skips the value at the current offset, which does not fit type t. cause may be nil.
+func (r *jsonReader) refuse(t *typeInfo, cause error) {
+	begin := r.at
+	c := r.skip()[0]
+	offset := r.at
+	if c == '{' || c == '[' {
+		offset = begin + 1
+	}
+	r.mismatch(kindOfJSON(c), t, offset, cause)
 }
 
 // delegate lets encoding/json decode a value. If that fails, it decodes the value again into a
 // scratch variable to produce the right error.
-func (r *jsonReader) delegate(t *typeInfo, x reflect.Value) error {
-	begin, before := r.at, r.problem
+func (r *jsonReader) delegate(t *typeInfo, x reflect.Value) {
+	begin := r.at
 	reason := r.plain(r.skip(), x.Addr().Interface())
-	if reason == nil {
-		return nil
+	if reason == nil || r.problem != nil {
+		return
 	}
 	r.at, r.exact = begin, true
-	err := r.value(t, reflect.New(x.Type()).Elem())
+	r.value(t, reflect.New(x.Type()).Elem(), false)
 	r.exact = false
-	if err == nil && before == nil && r.problem == nil {
-		r.add(reason)
-	}
-	return err
+	r.add(reason)
 }
 
-// compiled lets encoding/json decode data, which ends at the current offset, into a variable of a
-// compiled type or an empty interface.
-func (r *jsonReader) compiled(data []byte, x reflect.Value) error {
-	v := x.Addr().Interface()
-	err := r.plain(data, v)
-	if e, ok := err.(*json.UnmarshalTypeError); ok {
-		e.Offset += int64(r.at - len(data) + r.blanks)
+// compiled lets encoding/json decode data, which ends at the current offset. Either data is no
+// object or array, or the destination has a compiled type or is an interface.
+func (r *jsonReader) compiled(data []byte, to place, quoted bool) {
+	target, begin := to.x.Addr(), r.at-len(data)
+	if quoted { // only a field can have that option
+		const head = `{"V":`
+		field := reflect.StructField{Name: "V", Type: target.Type(), Tag: `json:",string"`}
+		holder := reflect.New(reflect.StructOf([]reflect.StructField{field}))
+		holder.Elem().Field(0).Set(target)
+		target, data, begin = holder, slices.Concat([]byte(head), data, []byte("}")), begin-len(head)
 	}
-	switch v.(type) {
-	case json.Unmarshaler, encoding.TextUnmarshaler:
-		return err
-	}
-	if err != nil {
+
+	err := r.plain(data, target.Interface())
+	e, isMismatch := err.(*json.UnmarshalTypeError)
+	if !isMismatch || e.Type == reflect.TypeFor[json.Number]() { // the errors of a Number have no path
 		r.add(err)
+		return
 	}
-	return nil
+	if quoted {
+		e.Struct, e.Field = "", ""
+	}
+	if e.Field == "" && to.t.Path == "" && to.t.Kind != reflect.Interface {
+		e.Type = r.shown(to.t)
+	}
+	e.Offset += int64(begin)
+	r.addHere(e)
 }
 
 // list decodes an array. It decodes into the existing elements of a slice.
-func (r *jsonReader) list(t *typeInfo, x reflect.Value) error {
-	i := 0
+func (r *jsonReader) list(t *typeInfo, x reflect.Value) {
+	i, depth := 0, len(r.path)
 	for r.at++; r.space() != ']'; i++ {
 		if r.data[r.at] == ',' {
 			r.at++
@@ -256,9 +315,9 @@ func (r *jsonReader) list(t *typeInfo, x reflect.Value) error {
 		if i < x.Len() {
 			element = x.Index(i)
 		}
-		if err := r.value(r.types[t.Elem], element); err != nil {
-			return err
-		}
+		r.path = append(r.path, jsonStep{index: i})
+		r.value(r.types[t.Elem], element, false)
+		r.path = r.path[:depth]
 	}
 	r.at++
 	switch {
@@ -271,107 +330,136 @@ func (r *jsonReader) list(t *typeInfo, x reflect.Value) error {
 	default:
 		x.SetLen(i)
 	}
-	return nil
 }
 
-// object calls member with the name and the offset of each member of an object. member must consume
-// the value.
-func (r *jsonReader) object(member func(name string, begin int) error) error {
-	within, path := r.within, len(r.path)
+// object calls member with the name of each member of an object, and the offset of that name's end.
+// member must consume the value.
+func (r *jsonReader) object(member func(name string, end int)) {
+	depth := len(r.path)
 	for r.at++; r.space() != '}'; {
 		if r.data[r.at] == ',' {
 			r.at++
 			r.space()
 		}
-		begin := r.at
-		name, _ := unquote(r.skip())
+		name := unquote(r.skip())
+		end := r.at
 		r.space()
 		r.at++ // the colon
-		if err := member(name, begin); err != nil {
-			return err
-		}
-		r.within, r.path = within, r.path[:path]
+		r.space()
+		r.path = append(r.path, jsonStep{name, -1})
+		member(name, end)
+		r.path = r.path[:depth]
 	}
 	r.at++
-	return nil
 }
 
-// field decodes a value into the named field of a struct.
-func (r *jsonReader) field(t *typeInfo, x reflect.Value, name string) error {
+var errNilEmbedded = errors.New("cannot set embedded pointer to unexported struct type")
+
+// field decodes a value into the named field of a struct. end is the offset of the name's end.
+func (r *jsonReader) field(t *typeInfo, x reflect.Value, name string, end int) {
 	f := r.jsonField(t, name)
 	if f == nil {
 		if r.strict {
 			r.add(fmt.Errorf("json: unknown field %q", name))
 		}
-		return r.value(nil, reflect.Value{})
+		r.skip()
+		return
 	}
 	in := t
-	for i, k := range f.index {
+	for _, k := range f.index {
 		if in.Kind == reflect.Pointer {
 			in = r.types[in.Elem]
 			if x.IsNil() {
 				if !exported(r.shortName(in)) {
-					r.add(fmt.Errorf("json: cannot set embedded pointer to unexported struct: %s", r.typeName(in)))
-					return r.value(nil, reflect.Value{})
+					r.mismatch(kindOfJSON(r.data[r.at]), t, r.at, errNilEmbedded)
+					r.skip()
+					return
 				}
 				x.Set(reflect.New(x.Type().Elem()))
 			}
 			x = x.Elem()
 		}
-		if i < len(f.index)-1 {
-			r.path = append(r.path, in.Fields[k].Name)
-		}
 		x, in = x.Field(k), r.types[in.Fields[k].Type]
 	}
-	r.within, r.path = t, append(r.path, f.name)
-	if !f.quoted {
-		return r.value(f.typ, x)
+
+	if f.rest {
+		r.rest(r.find(f.typ, x, false), name, end)
+		return
 	}
-	r.space()
-	switch item := r.skip(); item[0] {
-	case 'n':
-		return r.literal(f.typ, x, item, false)
-	case '"':
-		text, _ := unquote(item)
-		return r.literal(f.typ, x, []byte(text), true)
+	begin := r.at
+	r.value(f.typ, x, f.quoted)
+	if f.quoted && x.Kind() == reflect.Pointer && string(r.data[begin:r.at]) == `"null"` {
+		x.SetZero()
 	}
-	r.add(fmt.Errorf("json: invalid use of ,string struct tag, trying to unmarshal unquoted value into %s",
-		r.typeName(f.typ)))
-	return nil
 }
 
-// takesNames reports whether object keys can be decoded into map keys of type t.
-func (r *jsonReader) takesNames(t *typeInfo) bool {
-	fn, _ := r.coder(t, reflect.New(r.rep(t.id)).Elem(), "UnmarshalText", errorType)
-	return isName(t.Kind) || fn.IsValid() ||
-		reflect.PointerTo(r.rep(t.id)).Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+// rest adds a member to a jsonField.rest.
+func (r *jsonReader) rest(to place, name string, end int) {
+	if to.t.Path == "" {
+		if to.x.IsNil() {
+			to.x.Set(reflect.MakeMap(to.x.Type()))
+		}
+		r.entry(to.t, to.x, name, end)
+		return
+	}
+
+	member, _ := jsontext.AppendQuote(nil, name) // the name is valid UTF-8
+	member = append(append(member, ':'), r.skip()...)
+	if to.x.Type() != rawType { // a compiled map, such as url.Values
+		r.add(r.plain(slices.Concat([]byte("{"), member, []byte("}")), to.x.Addr().Interface()))
+		return
+	}
+
+	object := bytes.TrimSpace(bytes.TrimSuffix(bytes.TrimSpace(to.x.Bytes()), []byte("}")))
+	if len(object) > len("{") {
+		object = append(object, ',')
+	} else {
+		object = []byte("{")
+	}
+	to.x.SetBytes(append(append(object, member...), '}'))
 }
 
-// entry decodes a value into a map. begin is the offset of its name.
-func (r *jsonReader) entry(t *typeInfo, m reflect.Value, name string, begin int) error {
-	elem := reflect.New(m.Type().Elem()).Elem()
-	if err := r.value(r.types[t.Elem], elem); err != nil {
-		return err
-	}
+// entry decodes a value into a map. end is the offset of the end of its name.
+func (r *jsonReader) entry(t *typeInfo, m reflect.Value, name string, end int) {
 	key := reflect.New(m.Type().Key()).Elem()
-	kt := r.types[t.Key]
-	if to := r.find(kt, key, false); to.text {
-		if err := to.read([]byte(name)); err != nil {
-			return err
-		}
-	} else if u, ok := key.Addr().Interface().(encoding.TextUnmarshaler); ok {
-		if err := u.UnmarshalText([]byte(name)); err != nil {
-			return err
-		}
-	} else if kt.Kind == reflect.String {
-		key.SetString(name)
-	} else if !setNumber(key, name) {
-		r.mismatch("number "+name, kt, begin+1)
-		return nil
+	if !r.key(r.types[t.Key], key, name, end) {
+		r.skip()
+		return
 	}
+	elem := reflect.New(m.Type().Elem()).Elem()
+	r.value(r.types[t.Elem], elem, false)
 	m.SetMapIndex(key, elem)
-	return nil
 }
+
+// key decodes the name of a member into x, of type t, and reports whether that succeeded.
+func (r *jsonReader) key(t *typeInfo, x reflect.Value, name string, end int) bool {
+	if fn, recv := r.coder(t, x, "UnmarshalText", errorType); fn.IsValid() {
+		err := (&place{fn: fn, recv: recv}).read([]byte(name))
+		r.add(err)
+		return err == nil
+	}
+	if u, ok := x.Addr().Interface().(encoding.TextUnmarshaler); ok {
+		err := u.UnmarshalText([]byte(name))
+		r.add(err)
+		return err == nil
+	}
+
+	switch {
+	case t.Kind == reflect.String:
+		x.SetString(name)
+	case t.Kind == reflect.Interface && len(t.Methods) == 0:
+		x.Set(reflect.ValueOf(name))
+	case !isNumber(t.Kind):
+		r.mismatch("string", t, end, nil)
+		return false
+	case !setNumber(x, name):
+		r.mismatch("number "+name, t, end, nil)
+		return false
+	}
+	return true
+}
+
+func isNumber(k reflect.Kind) bool { return k >= reflect.Int && k <= reflect.Float64 }
 
 // setNumber parses text into x, and reports whether x can hold the number.
 func setNumber(x reflect.Value, text string) bool {
@@ -398,112 +486,32 @@ func setNumber(x reflect.Value, text string) bool {
 	return true
 }
 
-// literal decodes a value other than an object or array into x. quoted means that it was inside a
-// string, because of the field's ,string option.
-func (r *jsonReader) literal(t *typeInfo, x reflect.Value, item []byte, quoted bool) error {
-	misuse := func(t *typeInfo) error {
-		return fmt.Errorf("json: invalid use of ,string struct tag, trying to unmarshal %q into %s", item, r.typeName(t))
-	}
-	if len(item) == 0 {
-		r.add(misuse(t))
-		return nil
-	}
-	kind := map[byte]string{'n': "null", 't': "bool", 'f': "bool", '"': "string"}[item[0]]
-	text, isText := unquote(item)
-	isText = isText && (!quoted || json.Valid(item))
-	to := r.find(t, x, kind == "null")
-	switch {
-	case to.text && !isText && quoted:
-		r.add(misuse(t))
-		return nil
-	case to.text && !isText:
-		if kind == "" {
-			kind = "number"
-		}
-		r.mismatch(kind, t, r.at)
-		return nil
-	case to.text:
-		return to.read([]byte(text))
-	case to.fn.IsValid():
-		return to.read(item)
-	}
-	t, x = to.t, to.x
-	if !quoted && (t.Path != "" || t.Kind == reflect.Interface && len(t.Methods) == 0) {
-		return r.compiled(item, x)
-	}
-
-	// What was inside a string need not be JSON, so encoding/json cannot decode it by itself.
-	isNumber := item[0] == '-' || ('0' <= item[0] && item[0] <= '9')
-	if t.Path != "" {
-		switch v := x.Addr().Interface().(type) {
-		case json.Unmarshaler:
-			return v.UnmarshalJSON(item)
-		case encoding.TextUnmarshaler:
-			if isText {
-				return v.UnmarshalText([]byte(text))
-			}
-			if string(item) != "null" {
-				r.add(misuse(t))
-			}
-			return nil
-		case *json.Number:
-			if isText {
-				return json.Unmarshal(item, v)
-			}
-			if isNumber {
-				*v = json.Number(item)
-				return nil
-			}
-		}
-	}
-
-	switch {
-	case (kind == "null" || kind == "bool") && !slices.Contains([]string{"null", "true", "false"}, string(item)):
-		r.add(misuse(t))
-	case (kind == "string" && !isText) || (kind == "" && !isNumber):
-		return misuse(t)
-	case kind == "null":
-		switch t.Kind {
-		case reflect.Interface, reflect.Pointer, reflect.Map, reflect.Slice:
-			x.SetZero()
-		}
-	case kind == "bool" && t.Kind == reflect.Bool:
+// setLiteral stores a string, a number or a boolean in x, and reports whether x has a type for it.
+// It is faster than a call of encoding/json.
+func setLiteral(x reflect.Value, item []byte) bool {
+	switch kind := kindOfJSON(item[0]); {
+	case kind == "bool" && x.Kind() == reflect.Bool:
 		x.SetBool(item[0] == 't')
-	case kind == "string" && t.Kind == reflect.String:
-		x.SetString(text)
-	case kind == "string" && t.Kind == reflect.Slice && r.types[t.Elem].Kind == reflect.Uint8:
-		b, err := base64.StdEncoding.DecodeString(text)
-		if err != nil {
-			r.add(err)
-			return nil
-		}
-		x.SetBytes(b)
-	case kind == "" && t.Kind >= reflect.Int && t.Kind <= reflect.Float64:
-		if !setNumber(x, string(item)) {
-			r.mismatch("number "+string(item), t, r.at)
-		}
-	case quoted && kind == "":
-		return misuse(t)
-	case quoted && kind == "bool":
-		r.add(misuse(t))
-	case kind == "":
-		r.mismatch("number", t, r.at)
+	case kind == "string" && x.Kind() == reflect.String:
+		x.SetString(unquote(item))
+	case kind == "number" && isNumber(x.Kind()):
+		return setNumber(x, string(item))
 	default:
-		r.mismatch(kind, t, r.at)
+		return false
 	}
-	return nil
+	return true
 }
 
 // jsonField returns the field for a member of an object, or nil.
 func (p *Program) jsonField(t *typeInfo, name string) *jsonField {
 	fields := p.jsonFields(t)
 	for i := range fields {
-		if fields[i].name == name {
+		if fields[i].name == name && !fields[i].rest {
 			return &fields[i]
 		}
 	}
 	for i := range fields {
-		if strings.EqualFold(fields[i].name, name) {
+		if fields[i].rest || strings.EqualFold(fields[i].name, name) { // a rest is the last
 			return &fields[i]
 		}
 	}
