@@ -31,6 +31,12 @@ func main() {
 	*(*int)(p) = 1
 }
 `, "test.go:9:47: reflect.Value.UnsafePointer is not available to scripts"},
+		{"a generic type of a compiled package", `package main
+
+import "hash/maphash"
+
+func main() { println(maphash.ComparableHasher[int]{}.Equal(1, 1)) }
+`, "test.go:5:31: maphash.ComparableHasher is not available to scripts: declare a type"},
 		{"a panic in an initializer", `package main
 
 import "strconv"

@@ -77,7 +77,7 @@ var allowed = map[string][]string{
 	"hash/crc32":           nil,
 	"hash/crc64":           nil,
 	"hash/fnv":             nil,
-	"hash/maphash":         nil,
+	"hash/maphash":         {"ComparableHasher"},
 	"html":                 nil,
 	"html/template":        {"ParseFiles", "ParseGlob", "Template.ParseFiles", "Template.ParseGlob"},
 	"image":                nil,

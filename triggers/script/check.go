@@ -8,7 +8,7 @@ import (
 )
 
 // goVersion is the language version of scripts.
-const goVersion = "go1.26"
+const goVersion = "go1.27"
 
 // sizes gives the type sizes on all architectures that wakefs supports.
 var sizes = types.SizesFor("gc", "amd64")

@@ -112,6 +112,7 @@ var replacements = map[string][]struct{ names, advice string }{
 		{"Listen ListenPacket ListenTCP ListenUDP", "a function cannot listen; events and schedules wake it"},
 		{"LookupHost LookupIP ResolveTCPAddr", "c.Dial and c.HTTP resolve names themselves"},
 	},
+	"hash/maphash":   {{"ComparableHasher", "declare a type whose Hash calls maphash.WriteComparable"}},
 	"net/textproto":  {{"Dial", "use textproto.NewConn with the result of c.Dial"}},
 	"mime/multipart": {{"Reader.ReadForm FileHeader.Open", "use NextPart of the Reader"}},
 	"archive/zip": {

@@ -189,9 +189,12 @@ func (w *literalWriter) fields(lit *ast.CompositeLit, t *types.Struct) bool {
 	w.number(uint64(len(lit.Elts)))
 	for i, e := range lit.Elts {
 		if kv, ok := e.(*ast.KeyValueExpr); ok {
-			for i, e = 0, kv.Value; t.Field(i).Name() != kv.Key.(*ast.Ident).Name; {
-				i++
+			field := w.info.Uses[kv.Key.(*ast.Ident)]
+			_, path, _ := types.LookupFieldOrMethod(t, false, field.Pkg(), field.Name())
+			if len(path) != 1 {
+				return false // the field of an embedded struct
 			}
+			i, e = path[0], kv.Value
 		}
 		w.number(uint64(i))
 		if t.Field(i).Name() == "_" || !w.value(e, t.Field(i).Type()) {

@@ -56,6 +56,14 @@ func (p *Program) generic(name string, id object.ID) (reflect.Value, error) {
 			}
 			return []reflect.Value{reflect.ValueOf(rand.N(a[0].Uint())).Convert(t.Out(0))}
 		})
+	case "(*math/rand/v2.Rand).N":
+		return make(func(a []reflect.Value) []reflect.Value {
+			r := a[0].Interface().(*rand.Rand)
+			if a[1].CanInt() {
+				return []reflect.Value{reflect.ValueOf(r.N(a[1].Int())).Convert(t.Out(0))}
+			}
+			return []reflect.Value{reflect.ValueOf(r.N(a[1].Uint())).Convert(t.Out(0))}
+		})
 	case "crypto/hkdf.Expand":
 		return make(p.derivation(hkdf.Expand[hash.Hash]))
 	case "crypto/hkdf.Extract":
