@@ -90,12 +90,17 @@ func (i *Invocation) Append(b []byte) []byte {
 		b = AppendInt(b, i.RetryAt)
 		b = AppendBool(b, i.Dead)
 		b = AppendBytes(b, i.Error)
-		isFollower := i.Follows != 0 || i.Deleted
+		hasTail := i.AddedUp || i.Announced != Announced{}
+		isFollower := i.Follows != 0 || i.Deleted || hasTail
 		if i.StoredStage != StageNone || isFollower {
 			b = AppendBytes(b, string(i.StoredStage))
 		}
 		if isFollower {
 			b = AppendBool(AppendUint(b, i.Follows), i.Deleted)
+		}
+		if a := &i.Announced; hasTail {
+			b = AppendBool(b, i.AddedUp)
+			b = AppendBool(AppendUint(AppendUint(AppendUint(b, a.Content), a.Overwritten), a.Tx), a.Whole)
 		}
 		return b
 	})
@@ -118,6 +123,8 @@ func (i *Invocation) Decode(d *Decoder) {
 	if len(r.B) > 0 {
 		i.Follows, i.Deleted = Ino(r.Uint()), r.Bool()
 	}
+	i.AddedUp = r.Bool()
+	i.Announced = Announced{Version(r.Uint()), Version(r.Uint()), TxNum(r.Uint()), r.Bool()}
 	d.join(&r)
 }
 

@@ -11,6 +11,7 @@ import "strings"
 //	retrying     Fail                                 from 1   set      no    failed
 //	given up     Fail, under //wake:failures          from 1   set      no    given-up
 //	dead letter  Fail.Dead, a cycle, Undo.Replay      any      0        yes   failed, held, interrupted
+//	lost         Requeue.Overtaken, under a new ID    0        0        yes   lost
 //	retried      Requeue of a dead letter             0        0        no    that of the letter
 //
 // These are the transitions:
@@ -43,6 +44,20 @@ type Invocation struct {
 	Follows Ino `json:"-"`
 	// Deleted says that an unlink at Event.Path has removed the last name of that file.
 	Deleted bool `json:"-"`
+
+	// AddedUp says that an earlier step had Ack.AddsUp.
+	AddedUp bool `json:"-"`
+	// Announced is zero unless a change has queued an arrival. Release 0.10.0 did not store it.
+	Announced Announced `json:"-"`
+}
+
+// Announced is the version of a file for which an arrival was queued. The metadata compares it with
+// the file if the arrival is dropped, to tell whether that version is lost.
+type Announced struct {
+	Content     Version // the file's DataVersion
+	Overwritten Version // the last write that had destroyed bytes of an earlier version, or 0
+	Tx          TxNum   // the Tx that queued the arrival, or 0 without history
+	Whole       bool    // the file was closed, not empty and not unfinished
 }
 
 // A Stage says what kind of failure an invocation had last. The values are stored, and appear in
@@ -62,6 +77,10 @@ const (
 	// StageGivenUp is an event of a function with //wake:failures that has used up its attempts. Its
 	// next call is the call for the failure.
 	StageGivenUp Stage = "given-up"
+	// StageLost is the dead letter of a whole version that was overwritten or moved away before its
+	// call, at a function that removes, moves, books or sends its files. It cannot be retried, and no
+	// later content supersedes it. It ends when it is dropped, or when the file returns and is handled.
+	StageLost Stage = "lost"
 )
 
 // Stage returns the invocation's stage, whichever release has written it.
@@ -91,6 +110,9 @@ func (i *Invocation) Retried() bool { return !i.Dead && i.Attempt == 0 && i.HasF
 
 // Held reports whether the invocation is the dead letter of a file whose writer has broken off.
 func (i *Invocation) Held() bool { return i.Dead && i.Stage() == StageHeld }
+
+// Lost reports whether the invocation is the dead letter of a version that no call has seen.
+func (i *Invocation) Lost() bool { return i.Dead && i.Stage() == StageLost }
 
 // Up to release 0.9.0, the beginning of Invocation.Error was all that told an invocation's Stage.
 // Stored invocations still have these prefixes, so they must not change.

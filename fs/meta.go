@@ -157,6 +157,9 @@ type Invocations interface {
 	DeadLetters(ctx context.Context, trigger string, after InvocationID, limit int) ([]Invocation, error)
 	// Invocation returns one, waiting or dead. KindNotFound if it is done or unknown.
 	Invocation(ctx context.Context, id InvocationID) (Invocation, error)
+	// Repetition judges a trigger's waiting invocation by the records of its files. The result is
+	// zero for one that is not waiting.
+	Repetition(ctx context.Context, trigger string, id InvocationID) (Repetition, error)
 }
 
 // Maintenance has the methods for repair, placement and inspection.

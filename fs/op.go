@@ -423,7 +423,7 @@ type DropTrigger struct {
 
 // Ack completes an invocation, in the same Tx as the function's effects. It fails with KindConflict
 // unless the invocation is waiting at this Attempt: it may have ended, or another run may have
-// failed in the meantime. So it does if its Version is revoked.
+// failed in the meantime. So it does if its Version is revoked, or if the call is a Repetition.
 type Ack struct {
 	ID      InvocationID
 	Attempt uint32
@@ -440,6 +440,9 @@ type Ack struct {
 	Again bool
 	// HalfWritten says that the file, or a part of its unit, was known to be unfinished.
 	HalfWritten bool
+	// AddsUp says that the call has used the network, appended to a file, or read and rewritten one.
+	// Its file then gets no second call for the same content; see Repetition.
+	AddsUp bool
 }
 
 // Sources is a list that is sorted by Result. An Ack points to it in order to stay comparable.
@@ -458,7 +461,8 @@ type Fail struct {
 	Report  Report
 }
 
-// Requeue makes dead letters wait again, with their attempts reset to 0.
+// Requeue makes dead letters wait again, with their attempts reset to 0. It leaves out those with
+// StageLost, whose versions no call could read.
 //
 // With Drop, it discards dead letters and waiting invocations instead. A run in progress then has
 // no effect, because its Ack conflicts. With To, it moves both kinds unchanged to that trigger;
@@ -471,6 +475,17 @@ type Requeue struct {
 	Drop bool
 	To   string
 	Skip Skip // with Drop: the files of arrivals count as skipped
+
+	// The rest is for Drop by the dispatcher. Only the metadata can tell whether a version is lost,
+	// and can store its dead letter in the Tx that drops its event; see StageLost.
+
+	// Overtaken says that the file has changed, or has left its path, before the call.
+	Overtaken bool
+	// Successor is a later arrival at the same path, or 0.
+	Successor InvocationID
+	// MayConsume says that the function declares that it books, sends or moves its files. That
+	// counts until a call of its version has shown what it does.
+	MayConsume bool
 }
 
 // Enqueue creates an invocation with the given Event, without a change to a file. With Due it is

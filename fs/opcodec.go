@@ -441,7 +441,7 @@ func (o *Ack) append(b []byte) []byte {
 	b = AppendUint(b, o.ID)
 	b = AppendUint(b, o.Attempt)
 	b = o.Report.Append(b)
-	hasTail := o.Step != 0 || o.Again || o.HalfWritten
+	hasTail := o.Step != 0 || o.Again || o.HalfWritten || o.AddsUp
 	if o.Version != "" || o.NoUndo || o.Sources != nil || hasTail {
 		b = AppendBool(AppendBytes(b, o.Version), o.NoUndo)
 	}
@@ -458,8 +458,11 @@ func (o *Ack) append(b []byte) []byte {
 	if hasTail {
 		b = AppendBool(AppendUint(b, o.Step), o.Again)
 	}
-	if o.HalfWritten {
+	if o.HalfWritten || o.AddsUp {
 		b = AppendBool(b, o.HalfWritten)
+	}
+	if o.AddsUp {
+		b = AppendBool(b, o.AddsUp)
 	}
 	return b
 }
@@ -481,7 +484,7 @@ func (o *Ack) decode(d *Decoder) {
 		return
 	}
 
-	o.Step, o.Again, o.HalfWritten = d.Uint(), d.Bool(), d.Bool()
+	o.Step, o.Again, o.HalfWritten, o.AddsUp = d.Uint(), d.Bool(), d.Bool(), d.Bool()
 	if len(*o.Sources) == 0 {
 		o.Sources = nil
 	}
@@ -516,11 +519,15 @@ func (o *Requeue) append(b []byte) []byte {
 		b = AppendUint(b, o.IDs[i])
 	}
 	b = AppendBool(b, o.Drop)
-	if o.To != "" || o.Skip != 0 {
+	hasLoss := o.Overtaken || o.Successor != 0 || o.MayConsume
+	if o.To != "" || o.Skip != 0 || hasLoss {
 		b = AppendBytes(b, o.To)
 	}
-	if o.Skip != 0 {
+	if o.Skip != 0 || hasLoss {
 		b = AppendUint(b, o.Skip)
+	}
+	if hasLoss {
+		b = AppendBool(AppendUint(AppendBool(b, o.Overtaken), o.Successor), o.MayConsume)
 	}
 	return b
 }
@@ -539,6 +546,7 @@ func (o *Requeue) decode(d *Decoder) {
 	if len(d.B) > 0 {
 		o.Skip = Skip(d.Uint())
 	}
+	o.Overtaken, o.Successor, o.MayConsume = d.Bool(), InvocationID(d.Uint()), d.Bool()
 }
 
 // Code implements Op.

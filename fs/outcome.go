@@ -51,6 +51,9 @@ const (
 	CauseAbsent     StateCause = "absent"     // unknown: the unit is done without this part
 
 	CauseHalfWritten StateCause = "half-written" // done: its call got an unfinished file
+	CauseHandled     StateCause = "handled"      // done: it has arrived again unchanged, which was skipped
+
+	CauseLost StateCause = "lost" // failed: this version was overwritten or moved away before its call
 )
 
 // Cause returns the cause of a missing file that is such a stray. A late file also makes the marker
@@ -87,7 +90,7 @@ type Outcome struct {
 
 	// These relate the outcome to a path that was asked about.
 	IsHead bool // that path is another part of the unit
-	Gone   bool // the file has been deleted; Path is its last, and Attr is zero
+	Gone   bool // the file or its version is no more; Path is its last, and Attr is zero
 }
 
 // A Skip says why Requeue drops invocations whose files are to get no call.
@@ -98,7 +101,17 @@ const (
 	SkipByPerson Skip = iota + 1
 	SkipOwnChange
 	SkipOutOfReach // the file has left its path, or the rules
+	SkipHandled    // see Repetition.Call
 )
+
+// A Repetition says why the call for an arrival would repeat effects that add up (Ack.AddsUp), or
+// those of a function with EventUnhandled. It is zero if the call may run.
+type Repetition struct {
+	// Call has handled the present content of the file and of its whole unit.
+	Call InvocationID
+	// Used is the path of a part that such a call has used, while another part of the pair is new.
+	Used string
+}
 
 // RejectionsToAlarm is how many files a function must reject in a row before that needs a person.
 const RejectionsToAlarm = 3

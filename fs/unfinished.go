@@ -42,21 +42,3 @@ func WhyUnfinished(a *Attr, mark []byte) (reason string, ok bool) {
 }
 
 func unfinishedPrefix(a *Attr) string { return fmt.Sprintf("%d.%d ", a.Ino, a.DataVersion) }
-
-// NoteExit returns the operation that records how the writer of the content that a describes has
-// ended, if that leaves open whether it had finished. The note is a void mark, so it holds nothing
-// back, and the next write removes it.
-func NoteExit(a *Attr, text string) *SetXattr {
-	return &SetXattr{Ino: a.Ino, Name: UnfinishedXattr, Value: []byte(exitPrefix(a) + text)}
-}
-
-// ExitNote is like WhyUnfinished, for the text of NoteExit.
-func ExitNote(a *Attr, mark []byte) (text string, ok bool) {
-	text, ok = strings.CutPrefix(string(mark), exitPrefix(a))
-	if !ok {
-		return "", false
-	}
-	return text, true
-}
-
-func exitPrefix(a *Attr) string { return fmt.Sprintf("%d.%d? ", a.Ino, a.DataVersion) }

@@ -223,6 +223,11 @@ func (s *speculation) Invocation(ctx context.Context, id fs.InvocationID) (fs.In
 	return s.svc.Invocation(ctx, id)
 }
 
+// Repetition implements fs.Invocations.
+func (s *speculation) Repetition(ctx context.Context, trigger string, id fs.InvocationID) (fs.Repetition, error) {
+	return s.svc.Repetition(ctx, trigger, id)
+}
+
 // ReportStatus is not supported in a speculation.
 func (s *speculation) ReportStatus(context.Context, []fs.ServerStatus) (fs.ClusterMap, error) {
 	return fs.ClusterMap{}, unsupported("report status")

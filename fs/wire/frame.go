@@ -222,5 +222,8 @@ const (
 	mStripeRead
 	mStripeHash
 
+	// For a session again, since a method keeps its number.
+	mRepetition
+
 	methodEnd
 )

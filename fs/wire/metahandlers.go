@@ -44,6 +44,7 @@ var metaHandlers = map[method]metaHandler{
 	mWaiting:         serveWaiting,
 	mDeadLetters:     serveDeadLetters,
 	mInvocation:      serveInvocation,
+	mRepetition:      serveRepetition,
 	mReportStatus:    serveReportStatus,
 	mClusterMap:      serveClusterMap,
 	mStripes:         serveStripes,
@@ -332,6 +333,16 @@ func serveInvocation(ctx context.Context, m fs.Meta, r *request) error {
 	}
 	i, err := m.Invocation(ctx, id)
 	r.out = i.Append(r.out)
+	return err
+}
+
+func serveRepetition(ctx context.Context, m fs.Meta, r *request) error {
+	trigger, id := r.d.String(), fs.InvocationID(r.d.Uint())
+	if err := r.malformed(); err != nil {
+		return err
+	}
+	rep, err := m.Repetition(ctx, trigger, id)
+	r.out = fs.AppendBytes(fs.AppendUint(r.out, rep.Call), rep.Used)
 	return err
 }
 

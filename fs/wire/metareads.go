@@ -268,6 +268,18 @@ func (s *metaSession) Invocation(ctx context.Context, id fs.InvocationID) (i fs.
 	return i, cl.decodeErr()
 }
 
+// Repetition implements fs.Meta.
+func (s *metaSession) Repetition(ctx context.Context, trigger string, id fs.InvocationID) (fs.Repetition, error) {
+	cl := s.newCall("repetition", mRepetition)
+	defer cl.free()
+	cl.req = fs.AppendUint(fs.AppendBytes(cl.req, trigger), id)
+	if err := s.call(ctx, cl); err != nil {
+		return fs.Repetition{}, err
+	}
+	rep := fs.Repetition{Call: fs.InvocationID(cl.d.Uint()), Used: cl.d.String()}
+	return rep, cl.decodeErr()
+}
+
 // ClusterMap implements fs.Meta.
 func (s *metaSession) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
 	cl := s.newCall("cluster map", mClusterMap)

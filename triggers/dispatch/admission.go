@@ -34,6 +34,8 @@ type admission struct {
 // return again to the queue.
 func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocation) (a admission, again []fs.Invocation) {
 	var dropped []admit.Verdict
+	var linked []admit.Verdict // the admitted arrivals of files with several names
+judging:
 	for i := range call {
 		one := call[i : i+1]
 		if spec.Batch > 0 && wasPickedAsNew(c, &call[i]) {
@@ -44,8 +46,15 @@ func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocatio
 		v := d.judgeEvent(c, spec, &call[i], call[i+1:])
 		switch v.Action {
 		case admit.RunEvent:
+			// The call for one name may make that for another a repetition. The rest keeps its order.
+			if slices.ContainsFunc(linked, v.IsOtherNameOf) {
+				again = append(again, dueNow(call[i:])...)
+				break judging
+			}
+			if v.File.Nlink > 1 && v.File.IsRegular() {
+				linked = append(linked, v)
+			}
 			a.add(&v, spec)
-			a.notes += d.exitNote(c.ctx, &v)
 		case admit.DropEvent:
 			dropped = append(dropped, v)
 		case admit.ParkEvent:
@@ -189,7 +198,7 @@ func (d *Dispatcher) dropJudged(c *activeCall, dropped []admit.Verdict, admitted
 	for i := range dropped {
 		v := &dropped[i]
 		ids = append(ids, v.Inv.ID)
-		ops = append(ops, &fs.Requeue{IDs: []fs.InvocationID{v.Inv.ID}, Drop: true, Skip: v.Skip})
+		ops = append(ops, v.Drop(spec))
 	}
 	if len(ops) == 0 {
 		return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
+	"github.com/wakefs/wakefs/triggers/dispatch/admit"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/retry"
 	"github.com/wakefs/wakefs/triggers/dispatch/internal/sched"
 	"github.com/wakefs/wakefs/triggers/run"
@@ -81,8 +82,21 @@ func (d *Dispatcher) applyDone(x *execution) (again []fs.Invocation) {
 	}
 
 	d.dropSuperseded(x.active.ctx, x.call, &x.trigger, "has succeeded with a later content")
+	d.wakeOvertaken(x.call)
 	d.awaitDescent(x.active.ctx, &x.call[0])
 	return nil
+}
+
+// wakeOvertaken lets the arrivals be judged again whose files a pass has just handled. One that
+// waits for the other part of its pair would otherwise go on waiting.
+func (d *Dispatcher) wakeOvertaken(call []fs.Invocation) {
+	for i := range call {
+		if call[i].Event.Pass != 0 {
+			d.mu.Lock()
+			d.mu.q.Wake(d.mu.q.Overtaken(&call[i]))
+			d.mu.Unlock()
+		}
+	}
 }
 
 func (d *Dispatcher) applyWait(x *execution, end run.CallEnd, decision *retry.Decision) (again []fs.Invocation) {
@@ -108,7 +122,16 @@ func (d *Dispatcher) applyWait(x *execution, end run.CallEnd, decision *retry.De
 }
 
 func (d *Dispatcher) applyDrop(x *execution) (again []fs.Invocation) {
-	if err := d.drop(x.active.ctx, x.call); err != nil {
+	ctx, tx := x.active.ctx, &fs.Tx{Time: d.o.Clock()}
+	for i := range x.call {
+		later, err := d.judge.Arrivals.Later(ctx, d.o.Meta, &x.call[i])
+		if err != nil {
+			return d.retryLater(x.call, wait.ForMetadata(err))
+		}
+		v := admit.Verdict{Inv: &x.call[i], Overtaken: true, Successor: later}
+		tx.Ops = append(tx.Ops, v.Drop(x.spec))
+	}
+	if _, err := d.o.Meta.Propose(ctx, tx, fs.Accepted); err != nil {
 		return d.retryLater(x.call, wait.ForMetadata(err))
 	}
 

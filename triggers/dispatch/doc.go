@@ -41,6 +41,9 @@
 //  7. Each event of a call either leaves the metadata's queue, or goes back to the scheduler. If a
 //     Tx of step 8 fails, the events go back, and run again.
 //  8. No decision depends on the text of an error. fs.Stage says what kind of failure an event had.
+//  9. A call whose effects add up is not repeated for the same content, and a whole version that a
+//     function would have consumed is not dropped without a dead letter. The metadata decides both,
+//     in the Tx that ends the event (fs.Repetition, fs.StageLost).
 //
 // The Dispatcher changes the queue, the dead letters and the positions of schedules. It only reads
 // registrations, and changes files only through packages run and admit.

@@ -18,7 +18,8 @@ type execution struct {
 	admission // renewed before each repetition
 
 	active  *activeCall
-	trigger fs.Trigger // with the budget that applies
+	trigger fs.Trigger   // with the budget that applies
+	spec    *script.Spec // nil unless the function is called
 	entry   funcapi.Entry
 	used    sched.Usage
 
@@ -37,6 +38,7 @@ func (d *Dispatcher) newExecution(c *activeCall, a admission) *execution {
 // to the queue, in their updated state.
 func (d *Dispatcher) execute(c *activeCall, prog *script.Program, a admission) (again []fs.Invocation, used sched.Usage) {
 	x, spec := d.newExecution(c, a), prog.Spec
+	x.spec = spec
 	var capped []string
 	x.trigger.Budget, capped = d.Budget(&x.trigger)
 	x.used.Size = bytesOf(a.shown)

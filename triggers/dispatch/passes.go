@@ -141,19 +141,32 @@ func (d *Dispatcher) RunNext(ctx context.Context, t *fs.Trigger, arrival fs.Even
 			"the function has //wake:order %v, so no file can go before the others; omit --now", t.Order)
 	}
 
-	var ids []fs.InvocationID
-	underway, waits := d.Underway(), false
+	var ids, own []fs.InvocationID
+	underway := d.Underway()
 	unit := registry.UnitOf(t, arrival)
 	err = registry.EachWaiting(ctx, d.o.Meta, t.Name, 0, func(inv *fs.Invocation) {
 		e := &inv.Event
 		isSame := e.Ino == unit.Ino || e.IsFolderArrival() && unit.IsFolderArrival()
 		if _, runs := underway[inv.ID]; !runs && (e.Path == unit.Path || e.Ino == arrival.Ino) {
 			ids = append(ids, inv.ID)
-			waits = waits || e.Type == fs.EventArrive && e.Path == unit.Path && isSame
+			if e.Type == fs.EventArrive && e.Path == unit.Path && isSame {
+				own = append(own, inv.ID)
+			}
 		}
 	})
 	if err != nil {
 		return false, err
+	}
+
+	// An arrival that would be skipped, or that waits for the rest of its pair, does not stand for a
+	// person's run.
+	waits := false
+	for _, id := range own {
+		rep, err := d.o.Meta.Repetition(ctx, t.Name, id)
+		if err != nil {
+			return false, err
+		}
+		waits = waits || rep == fs.Repetition{}
 	}
 
 	if !waits {

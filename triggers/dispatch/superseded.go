@@ -60,7 +60,7 @@ func (x *letterIndex) add(dead []fs.Invocation) {
 // keysOf returns the path of an invocation about a content, and a key for its inode that is no
 // path.
 func keysOf(inv *fs.Invocation) []string {
-	if !isAboutContent(inv) {
+	if !isAboutContent(inv) || inv.Lost() { // nothing supersedes a lost version
 		return nil
 	}
 	return []string{inv.Event.Path, strconv.FormatUint(uint64(inv.Event.Ino), 10)}

@@ -2,7 +2,6 @@ package dispatch
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
@@ -32,23 +31,6 @@ const spareEntries = 1000
 // holdUnfinished makes a dead letter of one invocation. It returns the invocation if that fails.
 func (d *Dispatcher) holdUnfinished(c *activeCall, one []fs.Invocation, why string) (again []fs.Invocation) {
 	return d.refuse(c, one, retry.Refuse(fs.StageHeld, why+"; write it again, delete it, or retry to take it as it is"))
-}
-
-// exitNote returns a line for a call's log if the writer of its file has exited with an error.
-func (d *Dispatcher) exitNote(ctx context.Context, v *admit.Verdict) string {
-	if !v.File.HasXattr {
-		return ""
-	}
-
-	path := v.Inv.Event.Path
-	mark, err := d.o.Meta.GetXattr(ctx, v.File.Ino, fs.UnfinishedXattr)
-	if kind := fs.KindOf(err); err != nil && kind != fs.KindNoAttr && kind != fs.KindNotFound {
-		return fmt.Sprintf("wakefs: cannot tell how the writer of %q has ended: %v\n", path, err)
-	}
-	if text, noted := fs.ExitNote(&v.File.Attr, mark); noted {
-		return fmt.Sprintf("wakefs: %q may be incomplete: %.200s\n", path, text) // any writer can set it
-	}
-	return ""
 }
 
 // reviewSoonLocked lets the timer loop review some letters.

@@ -185,12 +185,13 @@ func (a *attempt) acknowledge() {
 		tx.Pre = append(tx.Pre, a.pass.Judged...)
 	}
 
-	reasons := reasonsOf(e)
+	reasons, addsUp := reasonsOf(e), a.facts.usedNetwork
 	for i := range a.call {
 		inv := &a.call[i]
 		op := &fs.Ack{ID: inv.ID, Attempt: inv.Attempt, Version: spec.Version, NoUndo: spec.NoHistory}
 		op.Step, op.Again = inv.Event.Step, e.Again || e.Postponed.Has(inv.ID)
 		op.HalfWritten = slices.Contains(a.pass.HalfWritten, inv.ID)
+		op.AddsUp = addsUp
 		if i == 0 {
 			op.Report = ReportOf(e) // covers the whole call
 			op.Sources = a.host.Sources()

@@ -42,6 +42,8 @@ func (r Reason) Text() string {
 		return "it waits until " + file + " is closed"
 	case UnfinishedFile:
 		return r.withDetail("it waits until " + file + " is written again, which is unfinished")
+	case UsedFile:
+		return "it waits until " + file + " is sent again too, since an earlier call has used that file"
 	case Lock:
 		return file + " is in use on a mount; the call waits until that has closed or unlocked it"
 

@@ -39,6 +39,7 @@ const (
 	MissingFile    Cause = "missing-file"
 	OpenFile       Cause = "open-file"
 	UnfinishedFile Cause = "unfinished-file" // Detail says how its writer has broken off
+	UsedFile       Cause = "used-file"       // a part of a pair, whose other part has been sent again
 	Lock           Cause = "lock"            // on a mount, of a file that a program wants to write
 )
 
@@ -61,7 +62,9 @@ func (c Cause) OfCluster() bool {
 }
 
 // OfFile reports whether a file has yet to arrive or to become whole.
-func (c Cause) OfFile() bool { return c == MissingFile || c == OpenFile || c == UnfinishedFile }
+func (c Cause) OfFile() bool {
+	return c == MissingFile || c == OpenFile || c == UnfinishedFile || c == UsedFile
+}
 
 // A Reason is a Cause with its particulars. The zero value means that nothing waits.
 type Reason struct {

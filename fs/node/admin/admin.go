@@ -141,6 +141,9 @@ type (
 		Stepping []funcapi.Stepping `json:"stepping,omitempty"`
 		// Unfinished counts the dead letters, of the oldest 1,000, whose files' writers broke off.
 		Unfinished uint64 `json:"unfinished,omitempty"`
+		// LostVersions is how many of the dead letters are for versions that were overwritten or moved
+		// away before their calls.
+		LostVersions uint64 `json:"lost_versions,omitempty"`
 		// Strays has the first files that were probably meant for it, and have not woken it.
 		Strays     []Stray `json:"strays,omitempty"`
 		MoreStrays bool    `json:"more_strays,omitempty"`

@@ -44,6 +44,10 @@ func (refused) Invocation(context.Context, fs.InvocationID) (fs.Invocation, erro
 	return fs.Invocation{}, errRefused
 }
 
+func (refused) Repetition(context.Context, string, fs.InvocationID) (fs.Repetition, error) {
+	return fs.Repetition{}, errRefused
+}
+
 func (refused) ReportStatus(context.Context, []fs.ServerStatus) (fs.ClusterMap, error) {
 	return fs.ClusterMap{}, errRefused
 }

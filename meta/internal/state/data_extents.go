@@ -33,7 +33,7 @@ func (t *txn) commit(op *fs.Commit, r *fs.OpResult) error {
 	size := max(n.Size, op.MinSize)
 	for i := range extents {
 		e := &extents[i]
-		if _, err := t.cut(n, e.Off, e.End()); err != nil {
+		if err := t.overwrite(n, e.Off, e.End()); err != nil {
 			return err
 		}
 		if err := t.add(n, e); err != nil {
@@ -244,6 +244,17 @@ func (t *txn) cut(n *inode, off, end int64) (covered int64, err error) {
 	return covered, nil
 }
 
+// overwrite is cut for a change of the content, after which the caller must call n.write. Appending
+// destroys nothing, and neither does filling a hole.
+func (t *txn) overwrite(n *inode, off, end int64) error {
+	covered, err := t.cut(n, off, end)
+	hasArrivedSince := n.Arrived != 0 && n.Arrived >= n.Overwritten
+	if covered > 0 && hasArrivedSince && t.events.wants(fs.EventReady) && t.revised() {
+		n.Overwritten = n.Version + 1
+	}
+	return err
+}
+
 // overlapping returns copies of the extents that overlap [off, end), untrimmed and in order.
 // Inline data is included only for extents that reach outside the range.
 func (t *txn) overlapping(n *inode, off, end int64) ([]fs.Extent, error) {
@@ -337,7 +348,7 @@ func (t *txn) punch(op *fs.Punch, r *fs.OpResult) error {
 			}
 			r.ID = uint64(op.Off + op.Len - end)
 		}
-		if _, err := t.cut(n, op.Off, end); err != nil {
+		if err := t.overwrite(n, op.Off, end); err != nil {
 			return err
 		}
 		if err := t.wrote(n); err != nil {
@@ -446,7 +457,7 @@ func (t *txn) share(op *fs.Clone, from kv.Reader, src, dst *inode) error {
 	if err != nil {
 		return err
 	}
-	if _, err := t.cut(dst, op.DstOff, op.DstOff+op.Len); err != nil {
+	if err := t.overwrite(dst, op.DstOff, op.DstOff+op.Len); err != nil {
 		return err
 	}
 	for i := range list {

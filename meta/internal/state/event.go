@@ -283,7 +283,7 @@ func (ev *txEvents) offer(w *subscriber, e *event) error {
 	if ev.undo.undoesCallOf(w.name) { // it would do again what is being undone
 		return orElse(ev.recordWithheld(w, e, verdictUndone), ev.recordWithheldPart(w, e, verdictUndone))
 	}
-	if err := cmp.Or(ev.recordTaken(w, e), ev.recordLost(w, e), ev.offerAsPart(w, e)); err != nil {
+	if err := cmp.Or(ev.recordTaken(w, e), ev.recordLost(w, e), ev.recordOwnMove(w, e), ev.offerAsPart(w, e)); err != nil {
 		return err
 	}
 	if w.foreign && ev.isOwn(w) {
@@ -361,7 +361,7 @@ func (ev *txEvents) enqueue(w *subscriber, e *event) error {
 		inv.Event.Until = e.moved.Until
 		inv.Event.After = e.after
 	}
-	if err := ev.followLoop(&inv); err != nil {
+	if err := cmp.Or(ev.announce(&inv, n), ev.followLoop(&inv)); err != nil {
 		return err
 	}
 	if len(ev.tx.Chain) >= fs.MaxChain {

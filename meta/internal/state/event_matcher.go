@@ -17,10 +17,11 @@ type matcher struct {
 
 // subscriber is one deployed trigger.
 type subscriber struct {
-	name   string
-	on     []pattern
-	settle int64 // nanoseconds
-	live   int64 // when its current version was deployed, in ns
+	name    string
+	version string
+	on      []pattern
+	settle  int64 // nanoseconds
+	live    int64 // when its current version was deployed, in ns
 
 	owner      fs.Cred
 	restricted bool // gets events only for files that owner can see
@@ -118,7 +119,7 @@ func (m *matcher) refresh(r kv.Reader, epoch uint64, off bool) error {
 }
 
 func subscriberOf(tr *fs.Trigger) subscriber {
-	w := subscriber{name: tr.Name, owner: tr.Owner, settle: tr.Settle, live: tr.Deployed, batches: tr.Batch > 0}
+	w := subscriber{name: tr.Name, version: tr.Version, owner: tr.Owner, settle: tr.Settle, live: tr.Deployed, batches: tr.Batch > 0}
 	for _, on := range tr.On {
 		p := patternOf(&on)
 		w.on = append(w.on, p)

@@ -51,6 +51,9 @@ type outcome struct {
 	marks  marks
 	aside  pathHash // the folder outside the rules in which a function has left the file, or 0
 	sentTo string   // the path from which its call has moved a rejected file there
+
+	// Release 0.10.0 did not store this. It is only for the entry of a loss (outcome_lost.go).
+	overwritten fs.Version
 }
 
 // marks are further facts about an outcome. The values are stored.
@@ -62,6 +65,8 @@ const (
 	markWroteNothing                   // the call has changed no file
 	markHalfWritten                    // see fs.Ack.HalfWritten
 	markSuperseded                     // a later file at the path that it has left has had its turn
+	markAddsUp                         // see fs.Ack.AddsUp
+	markSkippedAgain                   // the file has arrived again since, and got no call (outcome_once.go)
 )
 
 // A pathHash tells one name or folder from the few others that a file has had. It is never 0.
@@ -128,10 +133,14 @@ func (o *outcome) append(b []byte) []byte {
 		b = fs.AppendBool(b, o.undone)
 		b = fs.AppendUint(b, o.link)
 		b = fs.AppendUint(b, o.marks)
-		if o.aside == 0 {
+		if o.aside == 0 && o.overwritten == 0 {
 			return b
 		}
-		return fs.AppendBytes(fs.AppendUint(b, o.aside), o.sentTo)
+		b = fs.AppendBytes(fs.AppendUint(b, o.aside), o.sentTo)
+		if o.overwritten == 0 {
+			return b
+		}
+		return fs.AppendUint(b, o.overwritten)
 	})
 }
 
@@ -141,6 +150,7 @@ func (o *outcome) decode(d *fs.Decoder) {
 		ledger: ledgerID(r.Uint()), call: fs.InvocationID(r.Uint()), covers: fs.Version(r.Uint()), time: r.Int(),
 		version: r.String(), verdict: verdict(r.Uint()), reason: r.String(), undone: r.Bool(),
 		link: pathHash(r.Uint()), marks: marks(r.Uint()), aside: pathHash(r.Uint()), sentTo: r.String(),
+		overwritten: fs.Version(r.Uint()),
 	}
 	join(d, &r)
 }
@@ -231,7 +241,7 @@ func (q *txQueue) outcomeAt(s *stats, n *inode, p string) (*outcome, error) {
 
 // record stores how an arrival of n, which may be nil, has ended at a function. p is its path.
 func (q *txQueue) record(trigger string, n *inode, p string, next outcome) error {
-	next.time = q.tx.Time / int64(time.Second)
+	next.time = q.seconds()
 	return q.amend(trigger, n, p, func(o *outcome) { o.update(&next) })
 }
 
@@ -272,6 +282,26 @@ func (q *txQueue) amend(trigger string, n *inode, p string, change func(*outcome
 	return nil
 }
 
+// putBeside stores an entry of a side ledger, in place of the one with the same link. n is nil for
+// an inode that only history has.
+func (q *txQueue) putBeside(ino fs.Ino, n *inode, o outcome) error {
+	list, err := getOutcomes(q.v, ino)
+	list = slices.DeleteFunc(list, func(x outcome) bool { return x.ledger == o.ledger && x.link == o.link })
+	if err == nil && n != nil && len(list) >= pruneFrom {
+		list, err = q.prune(list, n)
+	}
+	if err != nil {
+		return err
+	}
+
+	if list.count(o.ledger) >= maxRecordedLinks {
+		oldest := slices.IndexFunc(list, func(x outcome) bool { return x.ledger == o.ledger })
+		list = slices.Delete(list, oldest, oldest+1)
+	}
+	q.putOutcomes(ino, append(list, o))
+	return nil
+}
+
 // prune removes the entries of ledgers that have ended, and of names that n has lost.
 func (q *txQueue) prune(list outcomes, n *inode) (outcomes, error) {
 	live, err := q.liveLedgers()
@@ -285,7 +315,8 @@ func (q *txQueue) prune(list outcomes, n *inode) (outcomes, error) {
 		return nil
 	})
 	return slices.DeleteFunc(list, func(o outcome) bool {
-		return !slices.Contains(live, o.ledger) || (n.hasLinks() && !links[o.link])
+		isOfName := o.ledger == o.ledger.main()
+		return !slices.Contains(live, o.ledger.main()) || (isOfName && n.hasLinks() && !links[o.link])
 	}), err
 }
 
@@ -346,3 +377,6 @@ func (q *txQueue) isHandled(op *fs.Enqueue, n *inode) (bool, error) {
 	isForThisName := last.coversContent(n) && (last.link != 0 || !n.hasLinks())
 	return isForThisName && last.call >= op.UnlessFrom && !last.undone && q.revised(), err
 }
+
+// seconds returns the time of the Tx, as an outcome stores it.
+func (q *txQueue) seconds() int64 { return q.tx.Time / int64(time.Second) }

@@ -17,13 +17,15 @@ type txCall struct {
 	// inputs has the inode at the path of each arrival before the call's changes, or 0. It is nil for
 	// the Ack of a watch, whose command has made its changes before.
 	inputs map[fs.InvocationID]fs.Ino
+	// parts has the other files of each unit at that time, if the call's effects add up.
+	parts map[fs.InvocationID][]part
 
 	examined bool
 	read     map[fs.Ino]bool   // the inodes with a precondition
 	copies   map[fs.Ino]fs.Ino // the first file that was cloned from each
 }
 
-// findInputs must be called before the first operation.
+// findInputs must be called before the first operation. It refuses a call that is a repetition.
 func (t *txn) findInputs() error {
 	if len(t.tx.Chain) == 0 || t.replay || t.m.NoEvents {
 		return nil
@@ -31,23 +33,32 @@ func (t *txn) findInputs() error {
 
 	for _, op := range t.tx.Ops {
 		ack, isAck := op.(*fs.Ack)
-		if !isAck || ack.Step > 0 { // an earlier step may have moved the file
+		if !isAck {
 			continue
 		}
 
 		var inv fs.Invocation
 		_, err := load(t.v, key1(nil, tagInvocation, ack.ID), inv.Decode)
 		if err == nil && inv.Event.Type == fs.EventArrive {
-			if t.call.inputs == nil {
-				t.call.inputs = make(map[fs.InvocationID]fs.Ino)
-			}
-			_, t.call.inputs[inv.ID], err = entryAt(t.v, inv.Event.Path)
+			err = t.findInput(ack, &inv)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (t *txn) findInput(ack *fs.Ack, inv *fs.Invocation) (err error) {
+	if err := t.findParts(ack, inv); err != nil || ack.Step > 0 { // an earlier step may have moved the file
+		return err
+	}
+
+	if t.call.inputs == nil {
+		t.call.inputs = make(map[fs.InvocationID]fs.Ino)
+	}
+	_, t.call.inputs[inv.ID], err = entryAt(t.v, inv.Event.Path)
+	return orElse(err, t.refuseRepetition(inv))
 }
 
 // examineCall returns t.call with all fields set.
@@ -112,9 +123,20 @@ func (t *txn) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
 		o.sentTo = e.Path
 	}
 
+	if reason == "" {
+		if err := t.recordOnce(inv, n, &o); err != nil {
+			return err
+		}
+	}
+	if err := t.endLoss(s, input); err != nil {
+		return err
+	}
+
 	hasOtherNames := now == "" && n.Nlink > 0 // which keep their own records
 	if !hasOtherNames {
 		err = q.record(inv.Trigger, n, now, o)
+	} else if w := q.m.named(inv.Trigger); w != nil && o.isOnce(w, n) {
+		err = q.recordSkipped(w, n, "/", &o) // a call for one of them would be a repetition
 	}
 	if err == nil && reason != "" && now != "" && dirOf(now) != dirOf(e.Path) {
 		err = t.noteAside(s, e.Path, now)
@@ -123,7 +145,7 @@ func (t *txn) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
 }
 
 func (t *txn) outcomeOfCall(op *fs.Ack, inv *fs.Invocation, n *inode, reason string) outcome {
-	o := outcome{call: inv.ID, covers: t.coveredBy(&inv.Event, n), version: op.Version[:min(len(op.Version), versionInBrief)]}
+	o := outcome{call: inv.ID, covers: t.coveredBy(&inv.Event, n), version: briefVersion(op.Version)}
 	if reason != "" {
 		o.verdict = verdictRejected
 		o.reason = strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")
@@ -136,6 +158,9 @@ func (t *txn) outcomeOfCall(op *fs.Ack, inv *fs.Invocation, n *inode, reason str
 	}
 	return o
 }
+
+// briefVersion returns what records keep of a function's version.
+func briefVersion(version string) string { return version[:min(len(version), versionInBrief)] }
 
 // inputOf returns the file that the call for an arrival has seen, or nil. If that is not the
 // event's own file, it records this as missed.

@@ -26,6 +26,8 @@ import (
 //	missing                  it is a stray, or another function has moved it away before its call
 //	skipped                  a person has done so
 //	unknown                  it has changed since its record
+//
+// A lost version that no file has any more is failed, beside the state of the file at its path.
 
 // An audited function is one whose files are judged.
 type audited struct {
@@ -158,6 +160,7 @@ func (j *judge) candidateOf(n *inode, path string) (c candidate, err error) {
 // eventsOf returns the invocations of an inode, except those of its other names.
 func (j *judge) eventsOf(n *inode, path string) (kept []fs.Invocation, err error) {
 	events, err := j.queue.events(j.r, n.Ino)
+	events = slices.DeleteFunc(events, func(inv fs.Invocation) bool { return inv.Lost() && !hasVersionOf(n, &inv) })
 	if err != nil || !n.hasLinks() {
 		return events, err
 	}
@@ -226,7 +229,7 @@ func (j *judge) outcomeOf(f *audited, in *place, c *candidate) (fs.Outcome, erro
 	case selected && in.moved != nil && !in.moved.Dead:
 		o.State, o.Cause = fs.FileWaiting, fs.CauseFolder
 	case letter != nil && !(covered && last.call > letter.ID):
-		o.State, o.Event = fs.FileFailed, letter
+		describeLetter(letter, &o)
 	case covered && selected:
 		last.describe(&o)
 		err = j.judgeParts(f, c, &o)
@@ -250,6 +253,48 @@ func (j *judge) outcomeOf(f *audited, in *place, c *candidate) (fs.Outcome, erro
 		err = j.judgeStray(f, &o)
 	}
 	return o, err
+}
+
+// describeLetter sets the state of a file, or of a lost version, that has a dead letter.
+func describeLetter(letter *fs.Invocation, to *fs.Outcome) {
+	to.State, to.Event = fs.FileFailed, letter
+	if letter.Lost() {
+		to.Cause = fs.CauseLost
+	}
+}
+
+// visitLost visits those of a function's lost versions that no file has any more.
+func (j *judge) visitLost(f *audited, letters []fs.InvocationID, keep func(*fs.Invocation) bool, visit func(*fs.Outcome) error) error {
+	for _, id := range letters {
+		letter := new(fs.Invocation)
+		found, err := load(j.r, key1(nil, tagLetter, id), letter.Decode)
+		if err != nil {
+			return err
+		}
+		if !found || letter.Trigger != f.name || !keep(letter) {
+			continue
+		}
+
+		n, err := getInode(j.r, letter.Event.Ino)
+		if unlessNotFound(err) != nil {
+			return err
+		}
+		if err == nil && hasVersionOf(n, letter) {
+			continue
+		}
+
+		o := fs.Outcome{Trigger: f.name, Path: letter.Event.Path, Outside: true, Gone: true}
+		describeLetter(letter, &o)
+		if err := visit(&o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// visitLostAt is visitLost for the versions that were sent to a path.
+func (j *judge) visitLostAt(f *audited, p string, visit func(*fs.Outcome) error) error {
+	return j.visitLost(f, j.queue.lost[hashOf(0, p)], func(letter *fs.Invocation) bool { return letter.Event.Path == p }, visit)
 }
 
 // isStillAside reports whether a file is in the folder in which a function has left it. o may be
@@ -332,6 +377,8 @@ func (o *outcome) describe(to *fs.Outcome) {
 		to.Cause, to.Reason = fs.CauseDismissed, o.reason
 	case o.verdict == verdictDone && o.marks&markHalfWritten != 0:
 		to.State, to.Cause = fs.FileDone, fs.CauseHalfWritten
+	case o.verdict == verdictDone && o.marks&markSkippedAgain != 0:
+		to.State, to.Cause = fs.FileDone, fs.CauseHandled
 	case o.verdict == verdictDone:
 		to.State = fs.FileDone
 	case o.verdict == verdictRejected:

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
@@ -10,7 +11,7 @@ import (
 
 // OutcomesOf visits the files that a trigger's rules select, depth first and in the order of their
 // names. It then visits the other files for which the trigger has a record or an event, such as
-// those that it has moved away, and its strays. r must be a snapshot.
+// those that it has moved away, its lost versions and its strays. r must be a snapshot.
 //
 // It keeps 8 bytes for each file, 24 for each queued event, and maxFound. Errors: KindNotFound if
 // the trigger has no live version, KindInvalid if it has no rule for arrivals, and those of visit.
@@ -70,6 +71,12 @@ func (w *fileWalk) run() error {
 		return err
 	}
 	if err := w.flush(); err != nil {
+		return err
+	}
+
+	lost := slices.Concat(slices.Collect(maps.Values(w.queue.lost))...)
+	slices.Sort(lost)
+	if err := w.visitLost(w.f, lost, func(*fs.Invocation) bool { return true }, w.visit); err != nil {
 		return err
 	}
 	return w.visitStrays()

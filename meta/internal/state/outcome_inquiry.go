@@ -16,6 +16,8 @@ import (
 //  2. the head of a unit of which the path is a part;
 //  3. if the path has no file, the one that last arrived there or at its head, wherever it is now;
 //  4. if that has been deleted, its events, and else the record of its path (outcome_sentpaths.go).
+//
+// The versions that were lost at the path come before that.
 type inquiry struct {
 	*folderWalk
 	at     map[string][]fs.Outcome // of all functions, by path
@@ -34,6 +36,12 @@ func (q *inquiry) run(p string) error {
 
 	for i := range q.functions {
 		f := &q.functions[i]
+		if q.q.Reader == nil { // nobody may read a version that is gone
+			if err := q.visitLostAt(f, p, q.visit); err != nil {
+				return err
+			}
+		}
+
 		o, err := q.outcomeAt(f, p)
 		if err == nil && o == nil {
 			o, err = q.outcomeOfHead(f, p)
@@ -325,7 +333,7 @@ func (q *inquiry) outcomeOnTrail(f *audited, t *trail) (*fs.Outcome, error) {
 			return nil, err
 		}
 
-		events = slices.DeleteFunc(events, func(inv fs.Invocation) bool { return inv.Event.Path != at.path })
+		events = slices.DeleteFunc(events, func(inv fs.Invocation) bool { return inv.Event.Path != at.path || inv.Lost() })
 		switch pending, letter := arrivals(events, f.name); {
 		case pending != nil:
 			o.State, o.Event = fs.FileWaiting, pending

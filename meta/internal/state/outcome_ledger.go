@@ -33,10 +33,30 @@ type ledger struct {
 	sent   uint64 // how many of those records were made
 	// row has the last rejected files, newest first. 0 stands for one that its call has deleted.
 	row [fs.RejectionsToAlarm]fs.Ino
+
+	// Release 0.10.0 did not store the rest.
+
+	// hasOnce says that a record may spare a file its call (outcome_once.go). The other functions
+	// need no look at the records of their files.
+	hasOnce bool
+	habit   habit
+	// undecided counts the notes of lost versions that wait for the habit (outcome_lost.go).
+	undecided uint64
 }
 
 // A ledgerID stays the same when its function is renamed.
 type ledgerID uint64
+
+// Two side ledgers have the entries that give no file a state: that a call has used a file as a
+// part of a unit, and that a version of a file was lost.
+const (
+	partsBit ledgerID = 1 << (ledgerBits + iota)
+	lossesBit
+)
+
+func (id ledgerID) parts() ledgerID  { return id | partsBit }
+func (id ledgerID) losses() ledgerID { return id | lossesBit }
+func (id ledgerID) main() ledgerID   { return id &^ (partsBit | lossesBit) }
 
 // maxClockError is by how much the clock of a mount may be fast.
 const maxClockError = int64(24 * time.Hour)
@@ -63,16 +83,25 @@ func (s *stats) append(b []byte) []byte {
 		}
 		return b
 	})
-	if s.series == 0 {
+	hasTail := s.hasOnce || s.habit != habit{} || s.undecided != 0
+	if s.series == 0 && !hasTail {
 		return b
 	}
 
-	return fs.AppendRecord(b, func(b []byte) []byte {
+	b = fs.AppendRecord(b, func(b []byte) []byte {
 		b = fs.AppendUint(fs.AppendUint(b, s.series), s.sent)
 		for i := range min(s.RejectedInARow, fs.RejectionsToAlarm) {
 			b = fs.AppendUint(b, s.row[i])
 		}
 		return b
+	})
+	if !hasTail {
+		return b
+	}
+
+	return fs.AppendRecord(b, func(b []byte) []byte {
+		b = fs.AppendBool(fs.AppendBytes(fs.AppendBool(b, s.hasOnce), s.habit.version), s.habit.consumes)
+		return fs.AppendUint(b, s.undecided)
 	})
 }
 
@@ -98,6 +127,13 @@ func (s *stats) decode(d *fs.Decoder) {
 	for i := range s.row {
 		s.row[i] = fs.Ino(r.Uint())
 	}
+	join(d, &r)
+	if len(d.B) == 0 {
+		return
+	}
+
+	r = d.Record()
+	s.hasOnce, s.habit, s.undecided = r.Bool(), habit{r.String(), r.Bool()}, r.Uint()
 	join(d, &r)
 }
 

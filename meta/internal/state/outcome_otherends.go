@@ -1,7 +1,6 @@
 package state
 
 import (
-	"slices"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -15,12 +14,20 @@ func (q *txQueue) recordDrop(why fs.Skip, inv *fs.Invocation, s *stats) error {
 	if e.Type != fs.EventArrive {
 		return nil
 	}
-	if err := q.noteEnd(inv, s); err != nil || why == 0 {
-		return err
+	if !inv.Lost() { // else its arrival has ended before
+		if err := q.noteEnd(inv, s); err != nil {
+			return err
+		}
+	}
+	switch why {
+	case 0:
+		return nil
+	case fs.SkipHandled:
+		return q.recordRepetition(inv, s)
 	}
 
 	n, err := q.fileOf(e)
-	if err != nil || n == nil {
+	if err != nil || n == nil || (inv.Lost() && !hasVersionOf(n, inv)) {
 		return err
 	}
 	if last, err := q.repeated(s, e, n); err != nil || last != nil {
@@ -44,6 +51,11 @@ func (q *txQueue) recordMissed(inv *fs.Invocation, s *stats, n *inode) error {
 	}
 	last, err := q.outcomeAt(s, n, e.Path)
 	if err != nil {
+		return err
+	}
+
+	list, err := getOutcomes(q.v, n.Ino)
+	if err != nil || list.once(w, s.id, n) != nil { // which must outlast any number of renames
 		return err
 	}
 
@@ -134,34 +146,6 @@ func (ev *txEvents) outcomeBeforeMove(s *stats, e *event) (*outcome, error) {
 	}
 	list, err := getOutcomes(ev.v, e.n.Ino)
 	return list.of(s.id, e.n, from.link()), err
-}
-
-// skipHandled implements fs.EventUnhandled. The new name of a handled file gets its record.
-func (ev *txEvents) skipHandled(w *subscriber, e *event) (handled bool, err error) {
-	if !w.once || e.typ != fs.EventArrive || !e.n.IsRegular() {
-		return false, nil
-	}
-	s, err := ev.queue.ledgerFor(w.name)
-	if err != nil || s == nil {
-		return false, err
-	}
-
-	list, err := getOutcomes(ev.v, e.n.Ino)
-	at := slices.IndexFunc(list, func(o outcome) bool { return o.ledger == s.id && o.isSuccessWith(e.n) })
-	if err != nil || at < 0 {
-		return false, err
-	}
-
-	err = ev.queue.amend(w.name, e.n, e.path, func(o *outcome) {
-		*o = list[at]
-		o.aside, o.marks = 0, o.marks&^markTaken
-	})
-	return true, orElse(err, ev.queue.noteSent(s, e.path, sent{event: ev.c.NextInvocation - 1, ino: e.n.Ino, end: list[at]}))
-}
-
-// isSuccessWith reports whether a call that still counts has accepted the present content of n.
-func (o *outcome) isSuccessWith(n *inode) bool {
-	return o.verdict == verdictDone && !o.undone && o.coversContent(n)
 }
 
 // recordWithheld records an arrival that a function is spared on purpose, if it has a rule for it.

@@ -15,8 +15,9 @@ import (
 // The zero value is empty. It must be used on the views of one file system, none older than the
 // last, and is not safe for concurrent use.
 type QueueIndex struct {
-	next   fs.InvocationID // all earlier invocations have been read
-	queued []queuedFile    // sorted
+	next   fs.InvocationID                // all earlier invocations have been read
+	queued []queuedFile                   // sorted
+	lost   map[pathHash][]fs.InvocationID // the letters with fs.StageLost, oldest first
 }
 
 type queuedFile struct {
@@ -45,10 +46,14 @@ func (x *QueueIndex) update(r kv.Reader) error {
 	}
 
 	known := len(x.queued)
+	var lost []queuedFile
 	for _, tag := range []byte{tagInvocation, tagLetter} {
 		err := scan(r, key1(nil, tag, x.next), tagEnd(tag), false, func(k, v []byte) (bool, error) {
 			var inv fs.Invocation
 			err := parse(k, v, inv.Decode)
+			if inv.Lost() {
+				lost = append(lost, queuedFile{inv.Event.Ino, inv.ID, hashOf(0, inv.Event.Path)})
+			}
 			if inv.Event.Type&(fs.EventArrive|fs.EventFolder) != 0 {
 				x.queued = append(x.queued, queuedFile{inv.Event.Ino, inv.ID, hashOf(0, inv.Event.Path)})
 			}
@@ -62,6 +67,12 @@ func (x *QueueIndex) update(r kv.Reader) error {
 
 	if len(x.queued) > known {
 		slices.SortFunc(x.queued, compareQueued)
+	}
+	if x.lost == nil {
+		x.lost = make(map[pathHash][]fs.InvocationID)
+	}
+	for _, letter := range lost {
+		x.lost[letter.path] = append(x.lost[letter.path], letter.id)
 	}
 	x.next = c.NextInvocation
 	return nil
@@ -90,7 +101,8 @@ func (x *QueueIndex) newestAt(r kv.Reader, p string) (newest *fs.Invocation, err
 		}
 
 		inv, err := GetInvocation(r, q.id)
-		if err == nil && inv.Event.Type == fs.EventArrive && inv.Event.Path == p {
+		// The ID of a lost version's letter says nothing of when that arrived.
+		if err == nil && inv.Event.Type == fs.EventArrive && inv.Event.Path == p && !inv.Lost() {
 			newest = &inv
 		} else if err != nil && fs.KindOf(err) != fs.KindNotFound {
 			return nil, err

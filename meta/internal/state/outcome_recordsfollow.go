@@ -64,10 +64,10 @@ func (t *txn) renewOutcomes(n, old *inode) error {
 }
 
 // inheritSuccesses lets a clone that completes a copy of a deleted file count as that file, for the
-// functions with fs.EventUnhandled. The console restores files in this way.
+// functions that handle it once. The console restores files in this way.
 func (t *txn) inheritSuccesses(op *fs.Clone, src, dst *inode) error {
 	isWhole := op.SrcOff == op.DstOff && op.SrcOff+op.Len == src.Size && dst.Size == src.Size
-	if !op.Src.IsPast() || !isWhole || t.m.triggers.types&fs.EventUnhandled == 0 {
+	if !op.Src.IsPast() || !isWhole || !t.events.wants(fs.EventArrive) || t.replay {
 		return nil
 	}
 	if now, err := t.inode(src.Ino); unlessNotFound(err) != nil || (now != nil && now.Nlink > 0) {
@@ -78,24 +78,28 @@ func (t *txn) inheritSuccesses(op *fs.Clone, src, dst *inode) error {
 		return err
 	}
 
-	for i := range t.m.triggers.list {
+	for i := 0; i < len(t.m.triggers.list) && len(list) > 0; i++ {
 		w := &t.m.triggers.list[i]
-		if !w.once {
-			continue
-		}
-		s, err := t.queue.ledgerFor(w.name)
+		s, err := t.queue.stat(w.name)
 		if err != nil || s == nil {
 			return err
 		}
 
-		// The past may have an earlier content than the one that was handled.
-		at := slices.IndexFunc(list, func(o outcome) bool { return o.ledger == s.id && o.isSuccessWith(src) && o.covers <= src.Version })
-		if at >= 0 {
-			list[at].covers = dst.DataVersion
-			err = t.queue.amend(w.name, dst, "/", func(o *outcome) { *o = list[at] })
-		}
-		if err != nil {
-			return err
+		for _, o := range list {
+			// The past may have an earlier content than the one that was handled.
+			if o.ledger.main() != s.id || !o.isOnce(w, src) || o.covers > src.Version {
+				continue
+			}
+
+			o.covers = dst.DataVersion
+			if o.ledger == s.id {
+				err = t.queue.amend(w.name, dst, "/", func(to *outcome) { *to = o })
+			} else {
+				err = t.queue.putBeside(dst.Ino, dst, o)
+			}
+			if err != nil {
+				return err
+			}
 		}
 	}
 	return nil

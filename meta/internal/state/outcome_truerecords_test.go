@@ -301,7 +301,7 @@ func TestHandledContentDoesNotArriveAgain(t *testing.T) {
 
 	w.do(w.moveOp("/in/a", "/in/b"), w.moveOp("/in/bad", "/in/renamed"))
 	w.link("/in/b", "/in/c")
-	w.wantStates("f", "/in/b:done /in/c:done /in/renamed:waiting")
+	w.wantStates("f", "/in/b:done(handled) /in/c:done(handled) /in/renamed:waiting")
 	w.finish("")
 
 	w.now += 3600e9
@@ -309,10 +309,10 @@ func TestHandledContentDoesNotArriveAgain(t *testing.T) {
 	deletion := w.history().TxNum
 	w.reapAll()
 	w.do(&fs.Undo{Record: deletion})
-	w.wantStates("f", "/in/b:done /in/c:done /in/renamed:done")
+	w.wantStates("f", "/in/b:done(handled) /in/c:done(handled) /in/renamed:done(handled)")
 
 	w.deliver("/in/renamed")
-	w.wantStates("f", "/in/b:done /in/c:done /in/renamed:waiting")
+	w.wantStates("f", "/in/b:done(handled) /in/c:done(handled) /in/renamed:waiting")
 }
 
 func TestUndoLeavesAFileThatALaterCallHandled(t *testing.T) {

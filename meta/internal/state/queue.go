@@ -172,7 +172,7 @@ func (q *txQueue) requeue(op *fs.Requeue, r *fs.OpResult) error {
 		if err != nil {
 			return err
 		}
-		if !ok || s == nil && !op.Drop {
+		if !ok || (s == nil || inv.Lost()) && !op.Drop {
 			continue
 		}
 		r.ID++

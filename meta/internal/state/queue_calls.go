@@ -26,6 +26,15 @@ func (t *txn) setTrigger(op *fs.SetTrigger) error {
 	return t.queue.setTrigger(op)
 }
 
+func (t *txn) requeue(op *fs.Requeue, r *fs.OpResult) error {
+	for i := 0; op.Drop && op.Overtaken && i < len(op.IDs); i++ {
+		if err := t.noteLoss(op, op.IDs[i]); err != nil {
+			return err
+		}
+	}
+	return t.queue.requeue(op, r)
+}
+
 func (t *txn) ack(op *fs.Ack) error {
 	inv, err := t.queue.pending(op.ID, op.Attempt)
 	if err != nil {
@@ -45,6 +54,10 @@ func (t *txn) ack(op *fs.Ack) error {
 	}
 	t.events.follows(&inv)
 	if err := t.queue.endDebounce(&inv); err != nil {
+		return err
+	}
+	inv.AddedUp = inv.AddedUp || op.AddsUp
+	if err := t.noteHabit(op, &inv); err != nil {
 		return err
 	}
 	if op.Again && t.revised() {
@@ -69,6 +82,7 @@ func (t *txn) ack(op *fs.Ack) error {
 // order of events.
 func (t *txn) advance(inv *fs.Invocation) error {
 	next := fs.Invocation{ID: inv.ID, Trigger: inv.Trigger, Event: inv.Event, Follows: inv.Follows, Deleted: inv.Deleted}
+	next.AddedUp = inv.AddedUp
 	next.Event.Step++
 	next.Event.Input = fs.Content{}
 

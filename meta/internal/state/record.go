@@ -62,6 +62,10 @@ type inodeHistory struct {
 	// name at which the next one has replaced it. See history_replace.go.
 	Series     fs.Ino
 	ReplacedAs string
+
+	// Overwritten is the first version after an arrival that destroyed bytes of the file, or 0. It
+	// needs no history, and release 0.10.0 did not store it. See outcome_lost.go.
+	Overwritten fs.Version
 }
 
 // progress is how far an undo in several steps has restored a file.
@@ -94,8 +98,12 @@ func (h *inodeHistory) append(b []byte) []byte {
 		b = append(b, 0) // an empty record
 	}
 	b = fs.AppendUint(b, h.Creator)
-	if h.Series != 0 || h.ReplacedAs != "" {
-		return fs.AppendBytes(fs.AppendUint(fs.AppendBytes(b, h.Former), h.Series), h.ReplacedAs)
+	if h.Series != 0 || h.ReplacedAs != "" || h.Overwritten != 0 {
+		b = fs.AppendBytes(fs.AppendUint(fs.AppendBytes(b, h.Former), h.Series), h.ReplacedAs)
+		if h.Overwritten == 0 {
+			return b
+		}
+		return fs.AppendUint(b, h.Overwritten)
 	}
 	if h.Former != "" {
 		return fs.AppendBytes(b, h.Former)
@@ -115,6 +123,7 @@ func (h *inodeHistory) decode(d *fs.Decoder) {
 	}
 	h.Creator, h.Former = d.Uint(), d.String()
 	h.Series, h.ReplacedAs = fs.Ino(d.Uint()), d.String()
+	h.Overwritten = fs.Version(d.Uint())
 }
 
 func (n *inode) append(b []byte) []byte {

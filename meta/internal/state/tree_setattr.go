@@ -229,7 +229,7 @@ func (t *txn) resize(n *inode, size int64) error {
 		return nil
 	}
 	if size < n.Size {
-		if _, err := t.cut(n, size, fs.MaxSize); err != nil {
+		if err := t.overwrite(n, size, fs.MaxSize); err != nil {
 			return err
 		}
 	}

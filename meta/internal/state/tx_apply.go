@@ -445,7 +445,7 @@ func (t *txn) administer(op fs.Op, r *fs.OpResult) error {
 	case *fs.Revoke:
 		return t.queue.revoke(op)
 	case *fs.Requeue:
-		return t.queue.requeue(op, r)
+		return t.requeue(op, r)
 	case *fs.Enqueue:
 		return t.enqueueOp(op, r)
 	case *fs.Unfold:

@@ -743,7 +743,7 @@ func (u *txUndo) giveBack(s *Step) (err error) {
 func (u *txUndo) revive(old *inode) *inode {
 	n := &inode{Attr: old.Attr, Target: old.Target, made: true, dirty: true, changed: true}
 	n.Nlink, n.Used, n.HasXattr, n.Former = 0, 0, false, old.Former
-	n.Series = old.Series
+	n.Series, n.Overwritten = old.Series, old.Overwritten
 	n.Version = max(n.Version+1, fs.Version(u.tx.Time))
 	n.DataVersion = n.Version
 	n.Pinned = u.c.History.TxNum // any record may hold it

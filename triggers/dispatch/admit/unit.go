@@ -36,7 +36,7 @@ func (j *Judge) judgeUnit(ctx context.Context, t *fs.Trigger, spec *script.Spec,
 	case err != nil:
 		return err
 	case later != 0:
-		v.set(DropEvent, "")
+		v.DropFor(later)
 	case !v.Inv.Event.IsFolderArrival():
 	case seen.newest == "":
 		v.set(DropEvent, "the folder has no file")

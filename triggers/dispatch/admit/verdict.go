@@ -24,9 +24,13 @@ import (
 //	its file is unfinished        - (the log says so)               held for a person
 //	a mate is not whole           -                                 waits
 //	its folder may be a late part -                                 refused
+//	its content is handled once   dropped                           dropped
+//	a part of its pair is used    -                                 waits
 //	its call has met an obstacle  waits                             waits
 //
-// A further step has the first and the last of these rules, and that of steps.go.
+// A further step has the first and the last of these rules, and that of steps.go. If an arrival
+// is dropped because its file has changed or gone, the metadata decides whether its version is lost
+// (fs.Requeue.Overtaken).
 
 // A Judge applies the rules. It is safe for concurrent use.
 type Judge struct {
@@ -63,6 +67,10 @@ type Verdict struct {
 	Wait   wait.Reason // of ParkEvent and RetryEvent
 	Notes  []string    // for the log of its call
 
+	// These two are those of fs.Requeue.
+	Overtaken bool
+	Successor fs.InvocationID
+
 	Unselected bool // it is dropped for the globs of the version
 	// HalfWritten says that a part of its unit is unfinished, and holds up nothing.
 	HalfWritten bool
@@ -87,6 +95,12 @@ func (v *Verdict) refuse(stage fs.Stage, cause string) {
 func (v *Verdict) await(o *gate.Obstacle) {
 	v.Action = ParkEvent
 	v.Wait = o.Reason()
+}
+
+// IsOtherNameOf reports whether two verdicts are about new arrivals of one file at different paths.
+func (v *Verdict) IsOtherNameOf(other Verdict) bool {
+	e := &v.Inv.Event
+	return v.File.Ino == other.File.Ino && e.Path != other.Inv.Event.Path && e.Pass == 0 && e.Step == 0
 }
 
 // Shown returns the invocation as its function gets it.
@@ -146,7 +160,46 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 			return err
 		}
 	}
+	if e.Type == fs.EventArrive && e.Pass == 0 {
+		if err := j.judgeHandled(ctx, v); err != nil || v.Action != RunEvent {
+			return err
+		}
+	}
 	return j.judgeObstacle(ctx, v)
+}
+
+// judgeHandled applies the rules for effects that must happen once. The commit checks them again.
+func (j *Judge) judgeHandled(ctx context.Context, v *Verdict) error {
+	rep, err := j.Meta.Repetition(ctx, v.Inv.Trigger, v.Inv.ID)
+	switch {
+	case err != nil:
+		return err
+	case rep.Call != 0:
+		v.set(DropEvent, fmt.Sprintf("the file is skipped, since invocation %d has handled this content", rep.Call))
+		v.Skip, v.Overtaken = fs.SkipHandled, true // a handled file may have replaced the event's own
+	case rep.Used != "":
+		v.Action = ParkEvent
+		v.Wait = wait.Reason{Cause: wait.UsedFile, Path: rep.Used}
+	}
+	return nil
+}
+
+// Drop returns the operation that carries out DropEvent.
+func (v *Verdict) Drop(spec *script.Spec) *fs.Requeue {
+	return &fs.Requeue{
+		IDs: []fs.InvocationID{v.Inv.ID}, Drop: true, Skip: v.Skip,
+		Overtaken: v.Overtaken, Successor: v.Successor, MayConsume: v.Overtaken && mayConsume(spec),
+	}
+}
+
+// mayConsume implements fs.Requeue.MayConsume.
+func mayConsume(spec *script.Spec) bool {
+	for _, p := range spec.Params {
+		if spec.FromCommand && p.Name == "Done" && p.Value != "" { // of `function new --done`
+			return true
+		}
+	}
+	return spec.IgnoreHandled || len(spec.HTTP)+len(spec.TCP)+len(spec.Appends) > 0
 }
 
 // IsUnderReady reports whether an event is an arrival that a rule with ready has selected.
@@ -193,8 +246,11 @@ func (j *Judge) JudgeFile(ctx context.Context, v *Verdict, owner fs.Cred, behind
 	}
 	if v.Ready && v.File.Gone() {
 		v.set(DropEvent, "the file is gone")
-		v.Skip = fs.SkipOutOfReach
-		return nil
+		v.Skip, v.Overtaken = fs.SkipOutOfReach, true
+
+		var err error
+		v.Successor, err = j.Arrivals.Later(ctx, j.Meta, v.Inv)
+		return err
 	}
 
 	later, err := v.successor(ctx, j.Meta, &j.Arrivals, behind)
@@ -217,6 +273,7 @@ func (j *Judge) JudgeFile(ctx context.Context, v *Verdict, owner fs.Cred, behind
 // the unit has changed.
 func (v *Verdict) DropFor(later fs.InvocationID) {
 	v.set(DropEvent, "")
+	v.Overtaken, v.Successor = true, later
 	if v.Ready && !v.File.IsDir() && !v.File.HasContentOf(&v.Inv.Event) {
 		v.Reason = fmt.Sprintf("this version is skipped, since the file has arrived again, as invocation %d", later)
 	}

@@ -29,6 +29,7 @@ var causeTexts = map[fs.StateCause]string{
 	fs.CauseTaken:       "another function moved it away before its call",
 	fs.CauseAbsent:      "the unit is done, but no file has this path, so its call may not have had this part",
 	fs.CauseHalfWritten: "its call got a half-written file, such as the log of a program that was killed",
+	fs.CauseHandled:     "it has arrived again unchanged, and was skipped, so that its effects happen once",
 
 	fs.StrayLoneMate.Cause():  "the file that needs it has not arrived",
 	fs.StrayLate.Cause():      "it came after the call for its folder",
@@ -41,6 +42,8 @@ func reasonOf(o *admin.Outcome) string {
 	switch {
 	case o.Late != "":
 		return readable(o.Late) + " came after its call"
+	case o.Cause == fs.CauseLost:
+		return readable(o.Error)
 	case o.Cause == fs.CauseTaken && o.Gone:
 		return "another function deleted it before its call"
 	case o.State == fs.FileRejected && o.Reason == fs.NotProcessed:
@@ -81,11 +84,18 @@ func nextStep(o *admin.Outcome) string {
 		retry = commandLine("watch", "retry", watch, event)
 	}
 	orDismiss := "; or accept this: " + readable(commandLine("function", "dismiss", o.Function, o.ExactPath()))
+	drop := commandLine("function", "drop", o.Function, event)
 	itsCall := "its call: " + commandLine("function", "show", event)
 
 	switch {
 	case o.Unfinished:
 		return "write it again, or take it as it is: " + retry
+	case o.Cause == fs.CauseLost && o.Gone:
+		return "to run that version, copy it back, under a free name or when the later file is done; then, or to accept the loss: " + drop
+	case o.Cause == fs.CauseLost:
+		return "to run it, move it back, under a free name; or accept the loss: " + drop
+	case o.Cause == fs.CauseHandled && !o.Outside:
+		return "to run it anyway: " + runNow(o.Function, o.ExactPath())
 	case o.State == fs.FileFailed:
 		return "correct the cause, and then: " + retry
 	case o.State == fs.FileWaiting:
@@ -113,4 +123,8 @@ func nextStep(o *admin.Outcome) string {
 		return "to run it anyway: " + commandLine("function", "run", o.Function, "--over", glob, "--state", string(o.State))
 	}
 	return ""
+}
+
+func runNow(function, path string) string {
+	return readable(commandLine("function", "run", function, "--now", path))
 }

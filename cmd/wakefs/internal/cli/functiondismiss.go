@@ -56,6 +56,8 @@ func dismissFile(ctx context.Context, out io.Writer, function, file string) erro
 
 	name := readable(was.ExactPath())
 	switch {
+	case was.Cause == fs.CauseLost && was.Gone:
+		fmt.Fprintf(out, "dismissed each version of %s that was overwritten before its call\n", name)
 	case (was.Gone && was.State != fs.FileFailed) || was.Cause == fs.CauseAbsent:
 		fmt.Fprintf(out, "%s is not there, and has no alarm of its own\n", readable(at.path))
 	case was.State.NeedsPerson() || was.State == fs.FileWaiting || was.State == fs.FileUnknown || was.Cause == fs.CauseHalfWritten:

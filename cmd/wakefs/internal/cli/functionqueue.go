@@ -233,6 +233,8 @@ func newTriggerDead() *cobra.Command {
 				attempts := fmt.Sprint(inv.Attempt, " attempts")
 				if inv.Unfinished() {
 					attempts = "held back"
+				} else if inv.Lost() {
+					attempts = "no call"
 				}
 				fmt.Fprintf(out, "#%d  %s  %s %q  %s\n    %s\n",
 					inv.ID, readable(inv.Trigger), inv.Event.Type, inv.Event.Path, attempts,
@@ -275,6 +277,9 @@ func printDeadHelp(out io.Writer, list []admin.Invocation, functions []admin.Fun
 	if there && slices.ContainsFunc(list, admin.Invocation.Unfinished) {
 		fmt.Fprintln(out, "To take an unfinished file as it is, add its number to the retry.")
 	}
+	if there && slices.ContainsFunc(list, func(inv admin.Invocation) bool { return inv.Lost() }) {
+		fmt.Fprintln(out, "No retry runs a version that was overwritten or moved away. Put it back, and then drop its number.")
+	}
 	for _, name := range gone {
 		if watch, ok := registry.NamedWatch(&fs.Trigger{Name: name}); ok {
 			fmt.Fprintf(out, "For the watch %s, use `%s` or `%s`.\n",
@@ -302,7 +307,7 @@ wake.RetryAfter or for a server, run now too.`,
 	}
 }
 
-// printHeldBack names the unfinished files, which a retry of all dead letters omits.
+// printHeldBack names the unfinished files and the lost versions, which a retry of all dead letters omits.
 func printHeldBack(cmd *cobra.Command, name string) error {
 	letters, more, err := admin.ReadDeadLetters(name, deadListed, caller(cmd.Context(), admin.ListDeadLetters))
 	if more {
@@ -312,6 +317,9 @@ func printHeldBack(cmd *cobra.Command, name string) error {
 		if letter.Unfinished() {
 			fmt.Fprintf(cmd.OutOrStdout(), "%q is unfinished; `wakefs function retry %s %d` takes it as it is\n",
 				letter.Event.Path, readable(name), letter.ID)
+		}
+		if letter.Lost() {
+			fmt.Fprintf(cmd.OutOrStdout(), "%q is left out: %s\n", letter.Event.Path, readable(letter.Error))
 		}
 	}
 	return err

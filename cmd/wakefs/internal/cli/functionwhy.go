@@ -49,13 +49,13 @@ events other than arrivals, this shows the last attempt in the function's log.`,
 				return err
 			}
 			if asJSON {
-				return printJSON(cmd.OutOrStdout(), i.outcomes())
+				return printJSON(cmd.OutOrStdout(), i.withLost())
 			}
 			if len(i.outcomes()) == 0 {
 				fmt.Fprintf(cmd.OutOrStdout(), "No function has a rule for %s; `wakefs function list` shows them. "+
 					"Upper and lower case differ in a rule.\n", readable(i.path))
 			}
-			if err := printOutcomes(cmd.OutOrStdout(), i.outcomes()); err != nil {
+			if err := printOutcomes(cmd.OutOrStdout(), i.withLost()); err != nil {
 				return err
 			}
 			return printMaker(cmd.Context(), cmd.OutOrStdout(), i.path)
@@ -101,6 +101,9 @@ type inquiry struct {
 	path      string
 	functions []admin.Function
 	records   map[string]admin.Outcome // by function, of those at which the file has a state
+	// lost has the versions that were overwritten at the path before their calls. The newest one is
+	// also the record of a function that has no other.
+	lost []admin.Outcome
 
 	// These only explain the states.
 	waiting []admin.Invocation
@@ -125,6 +128,9 @@ func inquire(ctx context.Context, file string) (_ *inquiry, err error) {
 
 	for _, o := range found.Files {
 		i.records[o.Function] = o
+		if o.Cause == fs.CauseLost && o.Gone {
+			i.lost = append(i.lost, o)
+		}
 		if strings.HasPrefix(o.Function, watchPrefix) && !slices.ContainsFunc(i.functions, isNamed(o.Function)) {
 			i.functions = append(i.functions, admin.Function{Name: o.Function})
 		}
@@ -182,6 +188,17 @@ func (i *inquiry) outcomes() (list []outcome) {
 		}
 	}
 	return list
+}
+
+// withLost returns the outcomes, after those of the earlier versions that no call has seen.
+func (i *inquiry) withLost() (list []outcome) {
+	for _, o := range i.lost {
+		at := slices.IndexFunc(i.functions, isNamed(o.Function))
+		if last := i.records[o.Function]; at >= 0 && (last.Cause != fs.CauseLost || last.Invocation != o.Invocation) {
+			list = append(list, i.recordedOutcome(&i.functions[at], &o))
+		}
+	}
+	return append(list, i.outcomes()...)
 }
 
 // relate says how the file that has a state is related to the path that was asked about.
@@ -287,7 +304,7 @@ func (i *inquiry) recordedOutcome(f *admin.Function, o *admin.Outcome) outcome {
 		return out
 	}
 
-	if out, ok := i.unrecordedOutcome(f); ok {
+	if out, ok := i.unrecordedOutcome(f); ok && o.Cause != fs.CauseLost {
 		return out
 	}
 
@@ -348,6 +365,9 @@ func waitingOutcome(f *admin.Function, inv *admin.Invocation) outcome {
 		out.Reason += fmt.Sprintf(", postponed until %s: %s", time.Unix(0, inv.RetryAt).Format(time.DateTime), inv.Postponed)
 	case inv.Reason != "":
 		out.Reason += ": " + inv.Reason
+		if inv.Wait.Cause == wait.UsedFile {
+			out.Reason += "\nto run the files as they are: " + runNow(f.Name, inv.Event.Path)
+		}
 		if inv.Attempt > 0 {
 			out.Reason += "\nIt has failed, and is to be tried again: " + inv.Error
 		}

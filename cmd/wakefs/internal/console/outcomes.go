@@ -68,6 +68,8 @@ var causeNotes = map[fs.StateCause]string{
 	fs.CauseTaken:      "Another function moved it here before its turn.",
 
 	fs.CauseHalfWritten: "The run got a half-written file, such as the log of a program that was killed.",
+	fs.CauseHandled:     "It came again unchanged, and was not processed a second time.",
+	fs.CauseLost:        "It was moved here before its turn.",
 
 	fs.StrayLoneMate.Cause():  "The file that it belongs to has not arrived.",
 	fs.StrayLate.Cause():      "A file came after its folder had been processed.",
@@ -98,6 +100,9 @@ func wordsFor(o *admin.Outcome, own bool) outcomeWords {
 		w.Label, w.Lead = "result", "Written by"
 	case o.Unfinished || o.Cause == fs.CauseUnfinished:
 		w.Note, w.Advice = causeNotes[fs.CauseUnfinished], "Upload it again."
+	case o.Cause == fs.CauseLost:
+		w.Label, w.Lead = stateWords[fs.FileMissing].Label, stateWords[fs.FileMissing].Lead
+		w.Advice = "Move it back, or ask the function's owner whether it is needed."
 	case o.Superseded:
 		w.Advice = "A later file was sent under its name. If that replaces this one, delete this one."
 	case o.State == fs.FileRejected && o.Outside:
@@ -141,7 +146,7 @@ func (r *request) describe(from *admin.Outcome, own bool) fileOutcome {
 	o := fileOutcome{
 		Path: from.ExactPath(), Function: from.Function, Own: own, State: from.State, Time: from.Time.UTC(),
 		Call: from.Invocation, outcomeWords: wordsFor(from, own), Reason: from.Reason,
-		CanRun: !from.Unfinished && !from.Superseded && (!from.Outside || from.SentTo != ""),
+		CanRun: !from.Unfinished && from.Cause != fs.CauseLost && !from.Superseded && (!from.Outside || from.SentTo != ""),
 	}
 	if own {
 		o.Error = r.user.withoutHidden(from.Error)
@@ -159,6 +164,8 @@ func (r *request) describe(from *admin.Outcome, own bool) fileOutcome {
 		o.Note = "It waits for another file."
 	case w.Cause == wait.MissingFile:
 		o.Note = "It waits for " + inFolder(w.Path) + ", which has not arrived."
+	case w.Cause == wait.UsedFile:
+		o.Note = "It waits for a new " + inFolder(w.Path) + ", since the present one has been processed already."
 	default:
 		o.Note = "It waits until " + inFolder(w.Path) + " is complete."
 	}

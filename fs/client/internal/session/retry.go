@@ -103,6 +103,11 @@ func (r *reconnecting) Invocation(ctx context.Context, id fs.InvocationID) (fs.I
 	return retry(ctx, r, func(s fs.Meta) (fs.Invocation, error) { return s.Invocation(ctx, id) })
 }
 
+// Repetition implements fs.Meta.
+func (r *reconnecting) Repetition(ctx context.Context, trigger string, id fs.InvocationID) (fs.Repetition, error) {
+	return retry(ctx, r, func(s fs.Meta) (fs.Repetition, error) { return s.Repetition(ctx, trigger, id) })
+}
+
 // ReportStatus implements fs.Meta.
 func (r *reconnecting) ReportStatus(ctx context.Context, status []fs.ServerStatus) (fs.ClusterMap, error) {
 	return retry(ctx, r, func(s fs.Meta) (fs.ClusterMap, error) { return s.ReportStatus(ctx, status) })

@@ -49,13 +49,20 @@ func (h *fileHandlers) dismissFile(ctx context.Context, q admin.DismissRequest) 
 	}
 
 	// A file may have several dead letters, and a rejection behind those.
-	for o := first; err == nil && o != nil && o.Path == first.Path && isDismissable(o); {
+	for o := first; err == nil && o != nil && isSameAlarm(o, first) && isDismissable(o); {
 		if err = h.endAlarm(ctx, o); err != nil || o.Event == nil {
 			break
 		}
 		o, err = h.outcomeOf(ctx, f, p)
 	}
 	return admin.OutcomeOf(first), err
+}
+
+// isSameAlarm reports whether one command dismisses two outcomes. The versions that were lost at a
+// path come first, and leave the present file its own alarm.
+func isSameAlarm(a, b *fs.Outcome) bool {
+	isLostVersion := func(o *fs.Outcome) bool { return o.Cause == fs.CauseLost && o.Gone }
+	return a.Path == b.Path && isLostVersion(a) == isLostVersion(b)
 }
 
 func isDismissable(o *fs.Outcome) bool {

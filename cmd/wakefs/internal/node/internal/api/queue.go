@@ -95,6 +95,11 @@ func (h *triggerHandlers) requeueSome(ctx context.Context, q admin.RequeueReques
 		if err != nil {
 			return 0, err
 		}
+		if inv.Lost() && !q.Drop {
+			return 0, fs.Errorf("function", fs.KindInvalid, q.Trigger,
+				"event %d cannot be retried: %s. Put that file back to run it, and end the alarm with `%s`",
+				id, inv.Error, admin.CommandLine("function", "drop", q.Trigger, fmt.Sprint(id)))
+		}
 		if !inv.Dead && !q.Drop && !h.isPostponed(&inv) {
 			return 0, fs.Errorf("function", fs.KindNotFound, q.Trigger,
 				"event %d is still queued, and is not postponed, so it needs no retry; see `wakefs function waiting`", id)

@@ -200,7 +200,7 @@ func (m *stateRun) add(ctx context.Context, o *fs.Outcome) error {
 	switch {
 	case o.SentTo != "":
 		return m.moveBack(ctx, o, next.pre, arrival)
-	case o.Outside, o.Cause == fs.CauseHidden, o.Cause == fs.CauseOwn, o.Event != nil && o.Event.Held():
+	case o.Outside, o.Cause == fs.CauseLost, o.Cause == fs.CauseHidden, o.Cause == fs.CauseOwn, o.Event != nil && o.Event.Held():
 		m.leave(o)
 		return nil
 	case o.Event != nil:

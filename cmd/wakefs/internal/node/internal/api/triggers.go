@@ -130,7 +130,7 @@ func (h *triggerHandlers) rowOf(ctx context.Context, t *fs.Trigger) admin.Functi
 		r.DeployedAt = r.Deployed
 	}
 	r.SetWaits(h.dispatcher().Waits(t.Name), time.Unix(0, h.clock()))
-	r.Unfinished = h.countUnfinished(ctx, t)
+	r.Unfinished, r.LostVersions = h.countUncalled(ctx, t)
 	r.On = registry.RuleTexts(t)
 	r.Unselected = h.dispatcher().Unselected(t)
 	r.Stepping = h.dispatcher().Stepping(t.Name)
@@ -144,20 +144,23 @@ func (h *triggerHandlers) rowOf(ctx context.Context, t *fs.Trigger) admin.Functi
 	return r
 }
 
-// countUnfinished returns how many of a function's oldest dead letters are for unfinished files.
-func (h *triggerHandlers) countUnfinished(ctx context.Context, t *fs.Trigger) (n uint64) {
+// countUncalled returns how many of a function's oldest dead letters are for unfinished files, and
+// how many for lost versions.
+func (h *triggerHandlers) countUncalled(ctx context.Context, t *fs.Trigger) (unfinished, lost uint64) {
 	isReady := func(m fs.Match) bool { return m.Events&fs.EventReady != 0 }
 	if t.Stats.Dead == 0 || !slices.ContainsFunc(t.On, isReady) {
-		return 0
+		return 0, 0
 	}
 
 	letters, _ := h.session.DeadLetters(ctx, t.Name, 0, maxDead) // they still count as dead letters
 	for _, letter := range invocations(letters) {
 		if letter.Unfinished() {
-			n++
+			unfinished++
+		} else if letter.Lost() {
+			lost++
 		}
 	}
-	return n
+	return unfinished, lost
 }
 
 func functionState(t *fs.Trigger) string {

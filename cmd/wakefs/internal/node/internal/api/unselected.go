@@ -45,7 +45,7 @@ func (h *triggerHandlers) unselectedLetters(ctx context.Context, q admin.Requeue
 
 		for _, letter := range invocations(page) {
 			isRetried := slices.Contains(q.IDs, letter.ID) || (len(q.IDs) == 0 && !letter.Unfinished())
-			if isRetried && !registry.Selects(&t, &letter.Event) {
+			if isRetried && !letter.Lost() && !registry.Selects(&t, &letter.Event) {
 				n++
 			}
 		}

@@ -113,6 +113,12 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 		}
 		add(admin.WarningFunctionFails, what,
 			"write such a file again, or delete it; for the list, run", "function", "files", f.Name)
+	case f.LostVersions > 0:
+		what := "has missed " + count(f.LostVersions, "file that was", "files that were") + " overwritten or moved away before the call"
+		if f.Dead > f.LostVersions {
+			what += ", and has " + count(f.Dead-f.LostVersions, "more dead letter", "more dead letters")
+		}
+		add(admin.WarningFunctionFails, what, "to see where each is now, run", "function", "files", f.Name)
 	case f.Dead > 0:
 		add(admin.WarningFunctionFails, "has given up on "+count(f.Dead, "event", "events"),
 			"correct the cause and retry, or drop them; to see why, run", "function", "files", f.Name)
@@ -147,6 +153,10 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 			"it goes on when the server is back; for details run", "function", "waiting", f.Name)
 	// Each upload that breaks off begins a new wait, and none of them ends by itself.
 	case f.Postponed < longPostponement.Seconds() && w.Cause != wait.UnfinishedFile:
+	case w.Cause == wait.UsedFile:
+		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
+			"send that file, or take the pair as it is with `function run --now`; for all that wait, run",
+			"function", "waiting", f.Name)
 	case w.Cause.OfFile():
 		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
 			"complete that file, or drop the event; for all that wait, run", "function", "waiting", f.Name)

@@ -1,0 +1,409 @@
+package state
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// Under `ready`, an arrival is dropped if its file has changed or has left before the call. A
+// converter loses nothing by that. But a function that consumes its files, by removing, moving,
+// booking or sending them, would miss a delivery. So the Tx that drops the arrival of a whole
+// version looks at what has become of that version:
+//
+//	a call has handled it, or a person has decided about it     nothing is lost
+//	its bytes were overwritten, or another file took its place  lost
+//	it has no name left that the rules select                   lost
+//	it was appended to, or renamed within the rules             a later arrival stands for it
+//	it was deleted                                              that was meant
+//
+// A lost version becomes a dead letter with fs.StageLost if the function consumes its files. Its
+// calls show that. Until the first call of a version has, the loss waits in a note, unless the
+// function declares enough (fs.Requeue.MayConsume).
+
+// A habit is what the calls of a function's version have done with their files.
+type habit struct {
+	version  string // in brief; "" before the first call
+	consumes bool   // one of them has
+}
+
+// maxUndecided bounds the notes of a function. If it consumes its files, so many letters bring a
+// person, and the log has the further versions.
+const maxUndecided = 1000
+
+// undecidedNote names the note of a lost version. With ID 0, it is the prefix of all such notes.
+// They are among the function's handled notes, which follow its renames and end with it.
+func undecidedNote(trigger string, id fs.InvocationID) string {
+	if id == 0 {
+		return fs.HandledNote(trigger, "lost/")
+	}
+	return fs.HandledNote(trigger, fmt.Sprintf("lost/%016x", uint64(id)))
+}
+
+// announce sets the version that a new invocation of n stands for.
+func (ev *txEvents) announce(inv *fs.Invocation, n *inode) error {
+	if inv.Event.Type != fs.EventArrive || !ev.revised() {
+		return nil
+	}
+
+	a := &inv.Announced
+	*a = fs.Announced{Content: max(1, n.DataVersion), Overwritten: n.Overwritten, Tx: ev.num}
+	a.Whole = n.IsDir() || (n.Size > 0 && n.Arrived == n.DataVersion)
+	if !a.Whole || n.Xattrs == 0 {
+		return nil
+	}
+
+	mark, _, err := ev.v.Get(keyName(nil, tagXattr, n.Ino, fs.UnfinishedXattr))
+	if err != nil {
+		return storage(err)
+	}
+	_, isUnfinished := fs.WhyUnfinished(&n.Attr, mark)
+	a.Whole = !isUnfinished
+	return nil
+}
+
+// hasVersionOf reports whether n, the file of an arrival, still has a name and all bytes of the
+// version that was announced.
+func hasVersionOf(n *inode, inv *fs.Invocation) bool {
+	return n.Nlink > 0 && n.Overwritten <= inv.Announced.Overwritten
+}
+
+// noteLoss implements fs.Requeue.Overtaken for one invocation, which is still in the queue.
+func (t *txn) noteLoss(op *fs.Requeue, id fs.InvocationID) error {
+	var inv fs.Invocation
+	if _, err := load(t.v, key1(nil, tagInvocation, id), inv.Decode); err != nil {
+		return err
+	}
+	w, e := t.m.triggers.named(inv.Trigger), &inv.Event
+	// A person has seen the file of a letter that is retried.
+	if w == nil || !inv.Announced.Whole || !mayBeRepetition(&inv) || isSelfCaused(&inv) || inv.Retried() {
+		return nil
+	}
+	s, err := t.queue.ledgerFor(w.name)
+	if err != nil || s == nil {
+		return err
+	}
+
+	isKnown := s.habit.version == briefVersion(w.version)
+	if (isKnown && !s.habit.consumes) || !w.wantsReady(e) {
+		return nil
+	}
+	inv.Error, err = t.describeLoss(w, s, &inv, op.Successor)
+	if err != nil || inv.Error == "" {
+		return err
+	}
+
+	inv.Attempt, inv.RetryAt, inv.Dead, inv.StoredStage = 0, 0, true, fs.StageLost
+	if s.habit.consumes || (op.MayConsume && !w.followsNames(e.Path)) {
+		return t.addLostLetter(s, &inv)
+	}
+	if s.undecided >= maxUndecided {
+		return nil
+	}
+	s.undecided++
+	t.v.Set(NoteKey(undecidedNote(w.name, inv.ID)), inv.Append(nil))
+	return t.accountFor(s, &inv, 0)
+}
+
+// wantsReady reports whether a rule with ready selects the path of an arrival.
+func (w *subscriber) wantsReady(e *fs.Event) bool {
+	if e.IsFolderArrival() {
+		return w.selectsFolder(e.Path)
+	}
+	return w.matches(fs.EventReady, e.Path)
+}
+
+// describeLoss says what has become of the version of an arrival, or returns "" unless it is lost.
+func (t *txn) describeLoss(w *subscriber, s *stats, inv *fs.Invocation, successor fs.InvocationID) (string, error) {
+	n, err := t.queue.fileOf(&inv.Event)
+	if err != nil {
+		return "", err
+	}
+	if accounted, err := t.isAccountedFor(s, inv, n); accounted || err != nil {
+		return "", err
+	}
+
+	switch {
+	case n != nil && hasVersionOf(n, inv):
+		return t.describeMove(w, n)
+	case inv.Event.IsFolderArrival():
+		return "", nil
+	case n == nil || n.Nlink == 0:
+		if replaced, err := t.wasReplaced(s, inv, successor); !replaced || err != nil {
+			return "", err
+		}
+	}
+
+	const lead = "this version was overwritten before its call; "
+	kept, err := t.trashPathOf(inv)
+	if kept == "" {
+		return lead + "the trash does not have it, but a snapshot may", err
+	}
+	return lead + "the trash has it as " + kept, err
+}
+
+// isAccountedFor reports whether a record covers the version of an arrival, or its loss is known
+// already. n may be nil.
+func (t *txn) isAccountedFor(s *stats, inv *fs.Invocation, n *inode) (bool, error) {
+	a := &inv.Announced
+	list, err := getOutcomes(t.v, inv.Event.Ino)
+	return slices.ContainsFunc(list, func(o outcome) bool {
+		if o.ledger == s.id.losses() {
+			return o.overwritten == a.Overwritten && (a.Content <= o.covers || inv.Event.IsFolderArrival())
+		}
+
+		isOfLaterBytes := n != nil && n.Overwritten > a.Overwritten && o.covers >= n.Overwritten
+		hasEnded := o.ledger == s.id && o.verdict != verdictMissed && o.verdict != verdictOpen
+		return hasEnded && (inv.Event.IsFolderArrival() || (a.Content <= o.covers && !isOfLaterBytes))
+	}), err
+}
+
+// isSelected reports whether a function finds n under a name that its rules select. Otherwise seen
+// is a name that its owner may know of, or "".
+func (t *txn) isSelected(w *subscriber, n *inode) (selected bool, seen string, err error) {
+	err = t.eachPath(n, maxEventLinks, func(p string) error {
+		visible, err := t.ownerSees(w, p)
+		if visible {
+			selected, seen = selected || w.selects(n, p), p
+		}
+		return err
+	})
+	return selected, seen, err
+}
+
+func (t *txn) ownerSees(w *subscriber, p string) (bool, error) {
+	if !w.restricted {
+		return true, nil
+	}
+	folders, err := t.events.foldersOf(p)
+	if err != nil {
+		return false, err
+	}
+	return t.events.sees(w, p, folders)
+}
+
+// describeMove says where a file is that has left a function's rules, or returns "" if it has not.
+func (t *txn) describeMove(w *subscriber, n *inode) (string, error) {
+	const lead = "this version was moved away before its call, to "
+	switch selected, seen, err := t.isSelected(w, n); {
+	case err != nil || selected:
+		return "", err
+	case seen == "":
+		return lead + "a folder that the function's owner cannot list", nil
+	default:
+		return lead + seen, nil
+	}
+}
+
+// wasReplaced reports whether another file has come to the path of an arrival whose file has no
+// name left. Programs such as tar overwrite a file by deleting it first.
+func (t *txn) wasReplaced(s *stats, inv *fs.Invocation, successor fs.InvocationID) (bool, error) {
+	e := &inv.Event
+	last, err := s.sentAt(t.v, e.Path)
+	if err != nil {
+		return false, err
+	}
+	// Without history, the record of a file ends with the file.
+	if last != nil && last.ino == e.Ino && last.end.call != 0 && (last.removed || last.nowIno != e.Ino) {
+		return false, nil
+	}
+
+	var later fs.Invocation
+	if _, err := load(t.v, key1(nil, tagInvocation, successor), later.Decode); err != nil {
+		return false, err
+	}
+	n, _, err := t.events.find(e.Path)
+
+	isThere := n != nil && n.IsRegular()
+	isQueued := later.Event.Ino != 0 && later.Event.Ino != e.Ino
+	hasEnded := last != nil && last.event > inv.ID && last.ino != 0 && last.ino != e.Ino
+	return isThere || isQueued || hasEnded, err
+}
+
+// maxPinsTried bounds the undo records in which a lost version is looked for. It is in the first one
+// after its arrival that has the file's content.
+const maxPinsTried = 16
+
+// trashPathOf returns the path at which the trash has the version of an arrival, or "".
+func (t *txn) trashPathOf(inv *fs.Invocation) (string, error) {
+	a, ino := &inv.Announced, inv.Event.Ino
+	keys, err := firstKeys(t.v, keyPin(ino, a.Tx+1), keyPin(ino, math.MaxUint64), maxPinsTried)
+	for i := 0; i < len(keys) && err == nil; i++ {
+		var held pin
+		if held, _, err = getPin(t.v, ino, fs.TxNum(number(keys[i][8:]))); err != nil || held.show == 0 {
+			continue
+		}
+
+		var kept pastInode
+		kept, err = findInTrash(t.shared(), held.show)
+		if err == nil && kept.n.Overwritten == a.Overwritten && kept.n.DataVersion >= a.Content {
+			p, err := pathInTrash(t.shared(), held.show)
+			return "/" + fs.PastName + "/" + fs.TrashName + p, err
+		}
+		err = unlessNotFound(err) // it has been purged
+	}
+	return "", err
+}
+
+// addLostLetter stores the dead letter of a lost version. It gets a new ID, because readers of the
+// queue look at each ID once.
+func (t *txn) addLostLetter(s *stats, letter *fs.Invocation) error {
+	letter.ID, letter.Trigger = t.c.NextInvocation, s.name
+	t.c.NextInvocation++
+	s.Dead++
+	t.queue.putInvocation(tagLetter, letter)
+	return t.accountFor(s, letter, letter.ID)
+}
+
+// accountFor notes with the file of an arrival that its version needs no further letter. The other
+// arrivals of those bytes, such as one for each append, then add none. letter may be 0.
+func (t *txn) accountFor(s *stats, inv *fs.Invocation, letter fs.InvocationID) error {
+	ino := inv.Event.Ino
+	n, err := t.queue.fileOf(&inv.Event)
+	if err != nil {
+		return err
+	}
+
+	o := outcome{ledger: s.id.losses(), verdict: verdictOpen, call: letter, overwritten: inv.Announced.Overwritten}
+	if n != nil {
+		o.covers = n.Version
+		return t.queue.putBeside(ino, n, o)
+	}
+
+	if kept, err := hasImages(t.v, ino); !kept || err != nil {
+		return err
+	}
+	o.covers = math.MaxUint64
+	return t.queue.putBeside(ino, nil, o)
+}
+
+// recordOwnMove notes that a call has itself taken another of its function's files out of the rules,
+// which therefore is not lost.
+func (ev *txEvents) recordOwnMove(w *subscriber, e *event) error {
+	if e.typ != fs.EventArrive || e.oldPath == "" || !ev.isOwn(w) {
+		return nil
+	}
+	s, err := ev.queue.stat(w.name)
+	if err != nil || s == nil || s.id == 0 || s.Backlog == 0 || ev.replay {
+		return err
+	}
+	last, err := ev.queue.outcomeAt(s, e.n, e.path)
+	if err != nil || last.coversContent(e.n) || !w.matches(fs.EventReady, e.oldPath) || w.selects(e.n, e.path) {
+		return err
+	}
+
+	o := outcome{ledger: s.id.losses(), verdict: verdictOpen, covers: e.n.Version, overwritten: e.n.Overwritten}
+	return ev.queue.putBeside(e.n.Ino, e.n, o)
+}
+
+// endLoss drops the letter of a file that was moved away, has returned, and has now had its call.
+func (t *txn) endLoss(s *stats, n *inode) error {
+	if s.Dead == 0 || t.replay {
+		return nil
+	}
+	list, err := getOutcomes(t.v, n.Ino)
+	at := slices.IndexFunc(list, func(o outcome) bool { return o.ledger == s.id.losses() && o.call != 0 })
+	if err != nil || at < 0 {
+		return err
+	}
+
+	// The call itself may have overwritten the file, so the stored inode decides.
+	before, err := getInode(t.v.Base(), n.Ino)
+	if err != nil || before.Overwritten > list[at].overwritten {
+		return unlessNotFound(err)
+	}
+	return t.queue.requeue(&fs.Requeue{IDs: []fs.InvocationID{list[at].call}, Drop: true}, new(fs.OpResult))
+}
+
+// noteHabit learns from a call, or from one of its steps, whether the function consumes its files.
+// A call that rejects its file, or gets an empty one, shows nothing.
+func (t *txn) noteHabit(op *fs.Ack, inv *fs.Invocation) error {
+	w, e := t.m.triggers.named(inv.Trigger), &inv.Event
+	isTelling := e.Type == fs.EventArrive && op.Report.Error == "" && !inv.GivenUp() && len(t.tx.Chain) > 0
+	if w == nil || !isTelling || t.replay {
+		return nil
+	}
+	s, err := t.queue.ledgerFor(w.name)
+	if err != nil || s == nil {
+		return err
+	}
+
+	version := briefVersion(cmp.Or(op.Version, w.version))
+	isKnown := s.habit.version == version
+	if isKnown && s.habit.consumes {
+		return nil
+	}
+	took, err := t.hasTakenItsFile(inv)
+	if err != nil {
+		return err
+	}
+
+	consumes := took || (inv.AddedUp && !w.followsNames(e.Path))
+	showsConverter := !isKnown && !op.Again && e.Size > 0
+	if !(consumes || showsConverter) || !w.wantsReady(e) {
+		return nil
+	}
+	s.habit = habit{version, consumes}
+	return t.decideLosses(w, s)
+}
+
+// hasTakenItsFile reports whether the Tx has removed the file of an arrival, or moved it.
+func (t *txn) hasTakenItsFile(inv *fs.Invocation) (bool, error) {
+	if len(t.entries) == 0 {
+		return false, nil
+	}
+	_, now, err := entryAt(t.v, inv.Event.Path)
+	if err != nil || now != 0 {
+		return false, err
+	}
+
+	_, before, err := entryAt(t.v.Base(), inv.Event.Path)
+	return before != 0, err
+}
+
+// decideLosses ends the notes of a function whose habit has become known.
+func (t *txn) decideLosses(w *subscriber, s *stats) error {
+	if s.undecided == 0 {
+		return nil
+	}
+	s.undecided = 0
+
+	var keys [][]byte
+	var letters []fs.Invocation
+	err := scanNotesFrom(t.v, undecidedNote(w.name, 0), func(k, v []byte) (bool, error) {
+		keys, letters = append(keys, bytes.Clone(k)), append(letters, fs.Invocation{})
+		return true, parse(k, v, letters[len(letters)-1].Decode)
+	})
+
+	for i := 0; i < len(keys) && err == nil; i++ {
+		t.v.Delete(keys[i])
+		isLost := s.habit.consumes
+		if isLost {
+			isLost, err = t.isStillLost(w, &letters[i])
+		}
+		if isLost && err == nil {
+			err = t.addLostLetter(s, &letters[i])
+		}
+	}
+	return err
+}
+
+// isStillLost reports whether the version of a note has not returned, and may be shown to the
+// function's owner, who may be another user by now.
+func (t *txn) isStillLost(w *subscriber, letter *fs.Invocation) (bool, error) {
+	if visible, err := t.ownerSees(w, letter.Event.Path); !visible || err != nil {
+		return false, err
+	}
+
+	// This call may be the one for the file that has returned, and may have moved it on.
+	before, err := getInode(t.v.Base(), letter.Event.Ino)
+	if err != nil || !hasVersionOf(before, letter) {
+		return true, unlessNotFound(err)
+	}
+	p, err := Path(t.v.Base(), before.Ino)
+	return !w.selects(before, p), err
+}

@@ -1,0 +1,199 @@
+package state
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+func (c *clerk) letters() []fs.Invocation {
+	list, err := DeadLetters(c.v, "f", 0, 100)
+	c.must(err)
+	return list
+}
+
+// contentAt reads a small file, which may be in the trash.
+func (c *clerk) contentAt(p string) string {
+	c.t.Helper()
+	rest, isInTrash := strings.CutPrefix(p, "/.past/deleted/")
+	kept := pastInode{view: c.v}
+	var err error
+	if isInTrash {
+		kept.attr.Ino = fs.TrashIno
+		for name := range strings.SplitSeq(rest, "/") {
+			kept, err = lookupTrash(c.v, kept.attr.Ino, name)
+			c.must(err)
+		}
+	} else {
+		kept.n, err = getInode(c.v, c.resolve(p))
+		c.must(err)
+	}
+
+	var content []byte
+	c.must(walkExtents(kept.view, kept.n.Ino, 0, fs.MaxSize, func(e fs.Extent) bool {
+		content = append(content, e.Inline...)
+		return true
+	}))
+	return string(content)
+}
+
+var placeInLetter = regexp.MustCompile(`(?:has it as|, to) (/.*)$`)
+
+// wantLost compares what is at the places that the letters name.
+func (c *clerk) wantLost(want string) {
+	c.t.Helper()
+	var got []string
+	for _, letter := range c.letters() {
+		found := "nowhere"
+		if m := placeInLetter.FindStringSubmatch(letter.Error); m != nil {
+			found = c.contentAt(m[1])
+		}
+		if !letter.Lost() {
+			found = letter.Error
+		}
+		got = append(got, found)
+	}
+	if strings.Join(got, " ") != want {
+		c.t.Fatalf("the letters lead to %q, want %q", got, want)
+	}
+}
+
+func TestWhichVersionsAreLost(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*clerk) // while "monday" waits at /in/d/a
+		want   string
+	}{
+		"overwritten": {func(c *clerk) { c.send("/in/d/a", "tuesday") }, "monday"},
+		"twice":       {func(c *clerk) { c.send("/in/d/a", "tuesday"); c.send("/in/d/a", "friday") }, "monday tuesday"},
+		"replaced":    {func(c *clerk) { c.replace("/in/d/a", "tuesday"); c.reapAll() }, "monday"},
+		"replaced by a file that is renamed": {func(c *clerk) {
+			c.replace("/in/d/a", "tuesday")
+			c.move("/in/d/a", "/in/b")
+		}, "monday"},
+		"deleted and written": {func(c *clerk) {
+			c.now += 3600e9
+			c.do(c.removeOp("/in/d/a"))
+			c.send("/in/d/a", "tuesday")
+		}, "monday"},
+		"changed in place":         {func(c *clerk) { c.do(inlineCommit(c.resolve("/in/d/a"), 0, "sun")) }, "nowhere"},
+		"extended and overwritten": {func(c *clerk) { c.extend("/in/d/a", "!"); c.send("/in/d/a", "tuesday") }, "monday!"},
+		"moved away":               {func(c *clerk) { c.move("/in/d/a", "/out/a") }, "monday"},
+		"moved with its folder":    {func(c *clerk) { c.move("/in/d", "/out/d") }, "monday"},
+		"renamed and moved away":   {func(c *clerk) { c.move("/in/d/a", "/in/b"); c.move("/in/b", "/out/b") }, "monday"},
+		"renamed and overwritten":  {func(c *clerk) { c.move("/in/d/a", "/in/b"); c.send("/in/b", "tuesday") }, "monday"},
+
+		"extended":           {func(c *clerk) { c.extend("/in/d/a", "!") }, ""},
+		"renamed":            {func(c *clerk) { c.move("/in/d/a", "/in/b") }, ""},
+		"moved out and back": {func(c *clerk) { c.move("/in/d/a", "/out/a"); c.move("/out/a", "/in/d/a") }, ""},
+		"deleted":            {func(c *clerk) { c.extend("/in/d/a", "!"); c.do(c.removeOp("/in/d/a")) }, ""},
+		"restored":           {func(c *clerk) { c.restore("/in/d/a") }, ""},
+		"overwritten after its call": {func(c *clerk) {
+			c.work()
+			c.send("/in/d/a", "tuesday")
+		}, ""},
+		"an empty file is filled": {func(c *clerk) {
+			c.do(&fs.Commit{Ino: c.place("/in/b", fs.ModeRegular), Close: true})
+			c.replace("/in/b", "tuesday")
+		}, ""},
+		"an unfinished file is written again": {func(c *clerk) {
+			ino := c.place("/in/b", fs.ModeRegular)
+			half := inlineCommit(ino, 0, "tue")
+			half.Close = false
+			c.do(half)
+			c.do(fs.MarkUnfinished(new(c.attr(ino)), "it was killed"), &fs.Commit{Ino: ino, Close: true})
+			c.send("/in/b", "tuesday")
+		}, ""},
+		"the call for another file has moved it": {func(c *clerk) {
+			c.send("/in/b", "tuesday")
+			_, err := c.apply(c.callTx(&c.waiting()[1], c.moveOp("/in/d/a", "/out/a")))
+			c.must(err)
+		}, ""},
+	} {
+		for function, is := range map[string]struct{ addsUp, removes, hasRun bool }{
+			"books": {true, false, true}, "removes": {false, true, true}, "converts": {false, false, true},
+			"will book": {true, false, false}, "will convert": {false, false, false},
+		} {
+			t.Run(name+"/"+function, func(t *testing.T) {
+				c := newClerk(t, readyBelowIn(0))
+				c.addsUp, c.removes = is.addsUp, is.removes
+				if is.hasRun {
+					c.send("/in/first", "sunday")
+					c.work()
+				}
+
+				c.send("/in/d/a", "monday")
+				test.change(c)
+				c.work()
+				c.send("/in/last", "saturday")
+				c.work()
+
+				if is.addsUp || is.removes {
+					c.wantLost(test.want)
+				} else {
+					c.wantLost("")
+				}
+				if notes, err := NotesWithPrefix(c.v, undecidedNote("f", 0)); len(notes) > 0 || err != nil {
+					t.Errorf("%d notes are left: %v", len(notes), err)
+				}
+			})
+		}
+	}
+}
+
+func TestNoVersionIsLostToAMirrorOrWhileItSettles(t *testing.T) {
+	for name, tr := range map[string]fs.Trigger{
+		"mirror": {Name: "f", On: []fs.Match{readyBelowIn(fs.EventRename)}},
+		"settle": {Name: "f", On: []fs.Match{readyBelowIn(0)}, Settle: 24 * 3600e9},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newClerk(t, readyBelowIn(0))
+			c.put(tr)
+			c.send("/in/a", "monday")
+			c.send("/in/a", "tuesday")
+			c.wantCalls("/in/a")
+			c.wantLost("")
+		})
+	}
+}
+
+func TestDeclarationCountsBeforeTheFirstCall(t *testing.T) {
+	c := newClerk(t, readyBelowIn(0))
+	c.send("/in/a", "monday")
+	c.move("/in/a", "/out/a")
+	c.do(&fs.Requeue{IDs: []fs.InvocationID{c.waiting()[0].ID}, Drop: true, Overtaken: true, MayConsume: true})
+	c.wantLost("monday")
+}
+
+func TestHowTheAlarmOfALostVersionEnds(t *testing.T) {
+	c := newClerk(t, readyBelowIn(0))
+	for _, name := range []string{"a", "b", "c"} {
+		c.send("/in/"+name, "monday")
+	}
+	c.send("/in/a", "tuesday")
+	c.move("/in/b", "/out/b")
+	c.move("/in/c", "/out/c")
+	c.wantCalls("/in/a")
+	c.wantSent("/in/a", "f /in/a:failed(lost) gone, f /in/a:done")
+	c.wantSent("/in/b", "f /out/b:failed(lost)")
+
+	var listed []string
+	c.must(OutcomesOf(c.v, "f", func(o *fs.Outcome) error {
+		listed = append(listed, brief(o))
+		return nil
+	}))
+	if got := strings.Join(listed, " "); got != "/in/a:done /out/b:failed(lost) /out/c:failed(lost) /in/a:failed(lost)" {
+		t.Errorf("the files are %s", got)
+	}
+
+	letters := c.letters()
+	c.do(&fs.Requeue{IDs: []fs.InvocationID{letters[0].ID}}) // a retry would run Tuesday's again
+	c.wantCalls("")
+
+	c.move("/out/b", "/in/returned")
+	c.wantCalls("/in/returned")
+	c.do(&fs.Requeue{IDs: []fs.InvocationID{letters[0].ID, letters[2].ID}, Drop: true, Skip: fs.SkipByPerson})
+	c.wantStates("f", "/in/a:done /in/returned:done /out/c:skipped(dropped)")
+	c.wantLost("")
+}

@@ -1,0 +1,254 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+)
+
+// Effects that add up happen once for a content. If a call had such effects (fs.Ack.AddsUp), or its
+// function has fs.EventUnhandled, its record spares the file a further call when the same content
+// arrives again: under a new name, in a moved folder, or from the trash. outcome_parts.go extends
+// that to units.
+//
+// The record may be written while the next arrival is queued or running. So one rule is applied at
+// three moments: when an arrival is queued (skipHandled), before its call (RepetitionOf), and at
+// the commit of that call (refuseRepetition).
+
+// isSuccessWith reports whether a call that still counts has accepted the present content of n.
+func (o *outcome) isSuccessWith(n *inode) bool {
+	return o.verdict == verdictDone && !o.undone && o.coversContent(n)
+}
+
+// isOnce reports whether the call of an entry must not be repeated for the present content of n.
+func (o *outcome) isOnce(w *subscriber, n *inode) bool {
+	return (w.once || o.marks&markAddsUp != 0) && o.isSuccessWith(n)
+}
+
+// once returns such an entry of a ledger, for any name of n, or nil.
+func (l outcomes) once(w *subscriber, id ledgerID, n *inode) *outcome {
+	at := slices.IndexFunc(l, func(o outcome) bool { return o.ledger == id && o.isOnce(w, n) })
+	if at < 0 {
+		return nil
+	}
+	return &l[at]
+}
+
+// An arrival is what the rule needs to know of an event that is queued, or about to be.
+type arrival struct {
+	id      fs.InvocationID
+	path    string
+	isMoved bool
+	isOwn   bool // the function has caused it
+}
+
+func arrivalOf(inv *fs.Invocation) arrival {
+	return arrival{id: inv.ID, path: inv.Event.Path, isMoved: inv.Event.OldPath != "", isOwn: isSelfCaused(inv)}
+}
+
+func isSelfCaused(inv *fs.Invocation) bool {
+	chain := inv.Event.Chain
+	return len(chain) > 0 && baseOf(chain[len(chain)-1]) == inv.Trigger // see fs.MaxChain
+}
+
+// followsNames reports whether a function asks for the renames at a path. It then keeps track of
+// where its files are, as a mirror or an index does.
+func (w *subscriber) followsNames(p string) bool { return w.matches(fs.EventRename, p) }
+
+// asksAgain reports whether a function wants an arrival of a content that the call of last has
+// handled.
+func (w *subscriber) asksAgain(a *arrival, n *inode, last *outcome) bool {
+	switch {
+	case w.once:
+		return false
+	case w.followsNames(a.path):
+		return true
+	case a.isMoved:
+		return false
+	}
+
+	// A function may wake itself by writing a file. And one that hears of removals may have taken
+	// its effects back when the file went into the trash.
+	mayHaveReturned := n.IsRegular() && !n.hasLinks() && last.call < a.id && !w.hasParts()
+	return a.isOwn || (mayHaveReturned && w.matches(fs.EventRemove, a.path))
+}
+
+// sparingRecord returns the record that spares the head n an arrival, or nil.
+func (w *subscriber) sparingRecord(list outcomes, id ledgerID, n *inode, a *arrival) *outcome {
+	last := list.once(w, id, n)
+	if last == nil || w.asksAgain(a, n, last) {
+		return nil
+	}
+	return last
+}
+
+// skipHandled applies the rule to an event that is about to be queued. A unit is judged only before
+// its call, when all of its parts have come.
+func (ev *txEvents) skipHandled(w *subscriber, e *event) (handled bool, err error) {
+	if e.typ != fs.EventArrive || !e.n.IsRegular() || w.hasParts() || ev.replay {
+		return false, nil
+	}
+	s, err := ev.queue.stat(w.name)
+	if err != nil || s == nil || !(s.hasOnce || w.once) {
+		return false, err
+	}
+
+	list, err := getOutcomes(ev.v, e.n.Ino)
+	a := arrival{id: ev.c.NextInvocation, path: e.path, isMoved: e.oldPath != "", isOwn: ev.isOwn(w)}
+	last := w.sparingRecord(list, s.id, e.n, &a)
+	if err != nil || last == nil {
+		return false, err
+	}
+
+	err = ev.queue.recordSkipped(w, e.n, e.path, last)
+	return true, orElse(err, ev.queue.noteSent(s, e.path, sent{event: a.id - 1, ino: e.n.Ino, end: *last}))
+}
+
+// recordSkipped gives a name of a handled file the record of its call.
+func (q *txQueue) recordSkipped(w *subscriber, n *inode, p string, last *outcome) error {
+	return q.amend(w.name, n, p, func(o *outcome) {
+		*o = *last
+		o.aside, o.sentTo, o.marks = 0, "", o.marks&^markTaken|markSkippedAgain
+		if o.time == 0 { // its call is this Tx
+			o.time = q.seconds()
+		}
+	})
+}
+
+// recordRepetition implements fs.SkipHandled.
+func (q *txQueue) recordRepetition(inv *fs.Invocation, s *stats) error {
+	w := q.m.named(inv.Trigger)
+	n, err := subjectOf(q.v, inv)
+	if err != nil || n == nil || w == nil {
+		return err
+	}
+
+	list, err := getOutcomes(q.v, n.Ino)
+	last := list.once(w, s.id, n)
+	if err != nil || last == nil {
+		return err
+	}
+
+	err = q.recordSkipped(w, n, inv.Event.Path, last)
+	return orElse(err, q.noteSent(s, inv.Event.Path, sent{event: inv.ID, ino: n.Ino, end: *last}))
+}
+
+// subjectOf returns the stored inode that the call for an arrival would get, or nil. That is the
+// one at its path, or else the event's own.
+func subjectOf(r kv.Reader, inv *fs.Invocation) (*inode, error) {
+	_, ino, err := entryAt(r, inv.Event.Path)
+	if err != nil {
+		return nil, err
+	}
+	if ino == 0 {
+		ino = inv.Event.Ino
+	}
+
+	n, err := getInode(r, ino)
+	if err != nil || n.Mode&fs.ModeType != inv.Event.Mode&fs.ModeType {
+		return nil, unlessNotFound(err)
+	}
+	return n, nil
+}
+
+// mayBeRepetition reports whether the rule applies to an invocation. It does not if a person, a
+// schedule or an undo has queued that, nor to a further step.
+func mayBeRepetition(inv *fs.Invocation) bool {
+	return inv.Announced.Content != 0 && inv.Event.Pass == 0 && inv.Event.Step == 0
+}
+
+// RepetitionOf implements fs.Invocations.Repetition.
+func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID) (rep fs.Repetition, err error) {
+	var s stats
+	if _, err := load(r, keyString(nil, tagStats, trigger), s.decode); err != nil || !s.hasOnce {
+		return rep, wrapErr("repetition", trigger, err)
+	}
+	var inv fs.Invocation
+	if _, err := load(r, key1(nil, tagInvocation, id), inv.Decode); err != nil || !mayBeRepetition(&inv) {
+		return rep, wrapErr("repetition", trigger, err)
+	}
+
+	// Compiling the rules takes longer than a trivial call, so a new single file does without them.
+	var tr fs.Trigger
+	if _, err := load(r, keyString(nil, tagTrigger, trigger), tr.Decode); err != nil {
+		return rep, wrapErr("repetition", trigger, err)
+	}
+	n, err := subjectOf(r, &inv)
+	if err != nil || n == nil {
+		return rep, wrapErr("repetition", trigger, err)
+	}
+	list, err := getOutcomes(r, n.Ino)
+	hasMates := slices.ContainsFunc(tr.On, func(m fs.Match) bool { return len(m.Needs) > 0 })
+	isHandled := slices.ContainsFunc(list, func(o outcome) bool { return o.ledger == s.id && o.isSuccessWith(n) })
+	if err != nil || !(isHandled || hasMates) {
+		return rep, wrapErr("repetition", trigger, err)
+	}
+
+	rep, err = new(subscriberOf(&tr)).repetition(r, s.id, &inv, n, list)
+	return rep, wrapErr("repetition", trigger, err)
+}
+
+// repetition applies the rule to the arrival of n, which has the outcomes in list.
+func (w *subscriber) repetition(r kv.Reader, id ledgerID, inv *fs.Invocation, n *inode, list outcomes) (fs.Repetition, error) {
+	a := arrivalOf(inv)
+	if w.isUnit(n, a.path) {
+		return w.repetitionOfUnit(r, id, &a, n, list)
+	}
+	if last := w.sparingRecord(list, id, n, &a); last != nil {
+		return fs.Repetition{Call: last.call}, nil
+	}
+	return fs.Repetition{}, nil
+}
+
+// refuseRepetition applies the rule to a call that is about to commit, before its changes.
+func (t *txn) refuseRepetition(inv *fs.Invocation) error {
+	w := t.m.triggers.named(inv.Trigger)
+	if w == nil || !mayBeRepetition(inv) {
+		return nil
+	}
+	s, err := t.queue.stat(w.name)
+	if err != nil || s == nil || !s.hasOnce {
+		return err
+	}
+	n, err := subjectOf(t.v, inv)
+	if err != nil || n == nil {
+		return err
+	}
+	list, err := getOutcomes(t.v, n.Ino)
+	if err != nil {
+		return err
+	}
+
+	rep, err := w.repetition(t.v, s.id, inv, n, list)
+	if err == nil && rep != (fs.Repetition{}) {
+		return fs.Errorf("", fs.KindConflict, inv.Event.Path, "another call has handled the file since invocation %d began", inv.ID)
+	}
+	return err
+}
+
+// recordOnce completes the record o of a call that has accepted its file, which is now n.
+func (t *txn) recordOnce(inv *fs.Invocation, n *inode, o *outcome) error {
+	w := t.m.triggers.named(inv.Trigger)
+	s, err := t.queue.ledgerFor(inv.Trigger)
+	if err != nil || s == nil || w == nil {
+		return err
+	}
+
+	addsUp := inv.AddedUp
+	if !addsUp && s.hasOnce { // a further run that finds nothing to do takes no effect back
+		list, err := getOutcomes(t.v, n.Ino)
+		if err != nil {
+			return err
+		}
+		last := list.once(w, s.id, n)
+		addsUp = last != nil && last.marks&markAddsUp != 0
+	}
+
+	s.hasOnce = s.hasOnce || addsUp || w.once
+	if !addsUp {
+		return nil
+	}
+	o.marks |= markAddsUp
+	return t.recordParts(w, s, inv)
+}

@@ -1,0 +1,239 @@
+package state
+
+import (
+	"errors"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+)
+
+// A call whose effects add up has used all files of its unit, and each of them gets an entry that
+// says so. The entry is with the part and not with the head, because a new head may be another
+// inode. With these entries and the record of the head, a unit that arrives is:
+//
+//	all parts are used                           a repetition, which gets no call
+//	of a head and its mates, only some are used  a mixed pair, which waits for the others
+//	anything else                                new, or a folder with a late file, which runs
+//
+// A part that has arrived during the call counts as used. Had the call read that part, or looked
+// for it, the call would have conflicted.
+
+// maxParts bounds the entries of folders that are read for one unit. A larger unit is not known to
+// be a repetition.
+const maxParts = 1000
+
+// A part is a regular file of a unit, other than its head.
+type part struct {
+	ino    fs.Ino
+	path   string
+	isMate bool // a need names this very file
+}
+
+// hasParts reports whether the files of a function come with others that are their own.
+func (w *subscriber) hasParts() bool { return len(w.needs) > 0 || w.needsFolder }
+
+// isUnit reports whether the call for n at a path handles further files.
+func (w *subscriber) isUnit(n *inode, p string) bool {
+	return n.IsDir() || (w.hasParts() && w.matches(fs.EventReady, p))
+}
+
+var errTooManyParts = errors.New("too many parts")
+
+// A partFinder lists the parts of one unit.
+type partFinder struct {
+	judge
+	w     *subscriber
+	head  fs.Ino
+	left  int // entries that may yet be read
+	found []part
+}
+
+// findParts returns the parts of the unit whose head has a path. The mates come first. isAll is
+// false if its folders have more than maxParts entries.
+func (w *subscriber) findParts(r kv.Reader, head string, isFolder bool) (list []part, isAll bool, err error) {
+	f := partFinder{judge: judge{r: r}, w: w, left: maxParts}
+	if _, f.head, err = entryAt(r, head); err != nil {
+		return nil, false, err
+	}
+
+	folders := []string{head}
+	if !isFolder {
+		folders, err = f.addMates(w.partsOf(head))
+	}
+	for i := 0; i < len(folders) && err == nil; i++ {
+		var dir fs.Ino
+		if _, dir, err = entryAt(r, folders[i]); dir != 0 {
+			err = f.addFolder(dir, folders[i])
+		}
+	}
+
+	if errors.Is(err, errTooManyParts) {
+		return f.found, false, nil
+	}
+	return f.found, true, err
+}
+
+// addMates adds the paths that are files, and returns those that are folders.
+func (f *partFinder) addMates(paths []string) (folders []string, err error) {
+	for _, p := range paths {
+		a, err := Resolve(f.r, p)
+		switch kind := fs.KindOf(err); {
+		case kind == fs.KindNotFound || kind == fs.KindNotDir:
+		case err != nil:
+			return nil, err
+		case a.IsDir():
+			folders = append(folders, p)
+		case a.IsRegular() && a.Ino != f.head:
+			f.found = append(f.found, part{a.Ino, p, true})
+		}
+	}
+	return folders, nil
+}
+
+func (f *partFinder) addFolder(dir fs.Ino, folder string) error {
+	return f.eachEntry(dir, func(name string, e *entry) error {
+		if f.left--; f.left < 0 {
+			return errTooManyParts
+		}
+
+		switch p := below(folder, name); {
+		case e.Type == fs.ModeDir:
+			return f.addFolder(e.Ino, p)
+		case e.Type == fs.ModeRegular && e.Ino != f.head && !f.w.isTemporary(p) && !f.w.excludes(p):
+			f.found = append(f.found, part{e.Ino, p, false})
+		}
+		return nil
+	})
+}
+
+// findParts notes the parts of a unit before the changes of its call, which may move them.
+func (t *txn) findParts(ack *fs.Ack, inv *fs.Invocation) error {
+	w, e := t.m.triggers.named(inv.Trigger), &inv.Event
+	if w == nil || !(ack.AddsUp || inv.AddedUp) || ack.Again || !(w.hasParts() || e.IsFolderArrival()) {
+		return nil
+	}
+
+	if t.call.parts == nil {
+		t.call.parts = make(map[fs.InvocationID][]part)
+	}
+	var err error
+	t.call.parts[inv.ID], _, err = w.findParts(t.v, e.Path, e.IsFolderArrival())
+	return err
+}
+
+// headName tells the heads apart that share a mate, such as a.jpg and a.png.
+func headName(p string) pathHash { return hashOf(0, baseOf(p)) }
+
+// recordParts marks the parts of a call's unit as used, and the results that the call has left in
+// the unit's folder.
+func (t *txn) recordParts(w *subscriber, s *stats, inv *fs.Invocation) error {
+	list, isUnit := t.call.parts[inv.ID]
+	if !isUnit {
+		return nil
+	}
+	for _, n := range t.inodes.list {
+		if !n.made || !n.IsRegular() || n.Nlink == 0 || len(list) >= 2*maxParts {
+			continue
+		}
+		p, err := t.path(n)
+		if err != nil {
+			return err
+		}
+		if w.isInFolderOfUnit(&inv.Event, p) {
+			list = append(list, part{ino: n.Ino})
+		}
+	}
+
+	for _, p := range list {
+		n, err := t.inode(p.ino)
+		if err == nil {
+			err = t.queue.putBeside(n.Ino, n, outcome{
+				ledger: s.id.parts(), call: inv.ID, covers: n.DataVersion, link: headName(inv.Event.Path), marks: markAddsUp,
+			})
+		}
+		if unlessNotFound(err) != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isInFolderOfUnit reports whether a path lies below a folder that belongs to the unit of an event.
+func (w *subscriber) isInFolderOfUnit(e *fs.Event, p string) bool {
+	for _, folder := range append(w.partsOf(e.Path), e.Path) {
+		if p != folder && Within(p, folder) {
+			return true
+		}
+	}
+	return false
+}
+
+// isUsed reports whether a call has used the present content of a part, with a head of some name.
+// 0 stands for any name.
+func isUsed(r kv.Reader, id ledgerID, ino fs.Ino, head pathHash) (bool, error) {
+	list, err := getOutcomes(r, ino)
+	if err != nil || list.count(id.parts()) == 0 {
+		return false, err
+	}
+	n, err := getInode(r, ino)
+	if err != nil {
+		return false, dangling(err, ino)
+	}
+
+	for i := range list {
+		if o := &list[i]; o.ledger == id.parts() && (head == 0 || o.link == head) && o.coversContent(n) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// repetitionOfUnit is repetition for the head of a unit.
+func (w *subscriber) repetitionOfUnit(r kv.Reader, id ledgerID, a *arrival, n *inode, list outcomes) (rep fs.Repetition, err error) {
+	last := list.once(w, id, n)
+	wasUndone := false
+	for i := range list {
+		wasUndone = wasUndone || (list[i].ledger == id && list[i].undone && list[i].coversContent(n))
+	}
+	switch {
+	case last == nil && (wasUndone || len(w.needs) == 0 || n.IsDir()):
+		return rep, nil
+	case w.followsNames(a.path) || (a.isOwn && !a.isMoved):
+		return rep, nil
+	}
+
+	parts, isAll, err := w.findParts(r, a.path, n.IsDir())
+	if err != nil {
+		return rep, err
+	}
+
+	// A used head may have been renamed with its mates. A new head needs only its own mates new.
+	name, isAnyNew := headName(a.path), false
+	if last != nil {
+		name, rep.Used = 0, a.path
+	}
+	for _, p := range parts {
+		if !p.isMate && (last == nil || isAnyNew) {
+			break
+		}
+		used, err := isUsed(r, id, p.ino, name)
+		switch {
+		case err != nil:
+			return fs.Repetition{}, err
+		case !used && !p.isMate: // a late file
+			return fs.Repetition{}, nil
+		case !used:
+			isAnyNew = true
+		case rep.Used == "":
+			rep.Used = p.path
+		}
+	}
+
+	switch {
+	case last == nil || isAnyNew:
+		return rep, nil
+	case isAll:
+		return fs.Repetition{Call: last.call}, nil
+	}
+	return fs.Repetition{}, nil
+}
