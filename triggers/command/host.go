@@ -42,9 +42,21 @@ type Host interface {
 	// Lchown sets the owner and group of a file without following a symbolic link.
 	Lchown(path string, uid, gid uint32) error
 
-	// HoldSource makes results derive from a file as it is now, until ReleaseSources.
+	// OpenForProgram is Open, but what is read from the file counts as read only after NoteRead:
+	// the kernel also reads a page in order to write a part of it.
+	OpenForProgram(path string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostFile, wake.Attr, error)
+	// NoteRead makes an open file a source of all that the program writes.
+	NoteRead(f wake.HostFile, path string) error
+	// NoteAppend records that the program has created a file with O_APPEND.
+	NoteAppend(f wake.HostFile)
+	// RenameItself is Rename, but returns result.ErrUnguarded instead of making a copy.
+	RenameItself(oldPath, newPath string) error
+
+	// BeginProgram and EndProgram enclose a program's run, with its wake.Cmd.State and From.
+	BeginProgram(state string, from []string)
+	EndProgram()
+	// HoldSource makes results derive from a file as it is now, until EndProgram.
 	HoldSource(path string) error
 	// RenewSource is HoldSource, and reports whether the permissions differ from those held before.
 	RenewSource(path string) (changed bool, err error)
-	ReleaseSources()
 }

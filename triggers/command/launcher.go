@@ -226,6 +226,9 @@ func (p *Process) begin(l *Launcher, spec *Spec, call Call, t *typed) error {
 		return err
 	}
 	p.relay = newRelay(call, p.fail)
+	if call.Host != nil { // a trial of the sandbox has none
+		call.Host.BeginProgram(spec.State, spec.From)
+	}
 	p.view = newView(call, scope, spec, t, uint32(p.plan.UID), p.plan.Binds, p.fail)
 	if p.plan.Image != nil {
 		p.view.owner.Gid = uint32(p.plan.Image.GID)

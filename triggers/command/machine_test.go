@@ -60,7 +60,7 @@ type sharingHost struct {
 
 func (*sharingHost) Appends(string) bool { return true }
 
-func (h *sharingHost) Open(p string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostFile, wake.Attr, error) {
+func (h *sharingHost) OpenForProgram(p string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostFile, wake.Attr, error) {
 	h.takesTurn = h.takesTurn || flag&wake.OpenRead != 0
 	return h.Host.Open(p, flag, perm)
 }

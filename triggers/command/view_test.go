@@ -215,7 +215,7 @@ type faultyFile struct {
 	h *faultyHost
 }
 
-func (h *faultyHost) Open(p string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostFile, wake.Attr, error) {
+func (h *faultyHost) OpenForProgram(p string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostFile, wake.Attr, error) {
 	f, a, err := h.Host.Open(p, flag, perm)
 	return faultyFile{f, h}, a, err
 }
@@ -247,7 +247,7 @@ func TestLostDataFailsTheCommand(t *testing.T) {
 // writeOnlyHost has files that may be written, but not read.
 type writeOnlyHost struct{ *testhost.Host }
 
-func (h writeOnlyHost) Open(p string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostFile, wake.Attr, error) {
+func (h writeOnlyHost) OpenForProgram(p string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostFile, wake.Attr, error) {
 	if flag&wake.OpenRead != 0 {
 		return nil, wake.Attr{}, fs.ErrPermission
 	}

@@ -35,13 +35,16 @@ func (v *view) Create(_ <-chan struct{}, in *fuse.CreateIn, name string, out *fu
 	}
 	perm, restore := v.useUmask(in.Mode, in.Umask)
 	defer restore()
-	f, a, err := v.call.Host.Open(p, readWrite|wake.OpenCreate|wake.OpenExcl, perm|0o600)
+	f, a, err := v.call.Host.OpenForProgram(p, readWrite|wake.OpenCreate|wake.OpenExcl, perm|0o600)
 	if err != nil {
 		return v.status(v.noteDenied(err, p))
 	}
 	n := v.add(dir, name, a)
 	n.visible, n.created, n.written, n.opens = true, true, true, 1
 	n.isAppended = in.Flags&unix.O_APPEND != 0
+	if n.isAppended {
+		v.call.Host.NoteAppend(f)
+	}
 	v.attach(n, f, readWrite)
 	v.newFiles = append(v.newFiles, n)
 	v.guards.NoteNamed(n.fileID(), name, false)
@@ -104,6 +107,7 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 	}
 	v.unpark(n)
 	n.opens++
+	n.mayBeRead = n.mayBeRead || in.Flags&unix.O_ACCMODE != unix.O_WRONLY
 	n.again, n.isAppended = n.written, n.isAppended || in.Flags&unix.O_APPEND != 0
 	out.OpenFlags = fuse.FOPEN_KEEP_CACHE
 	// Otherwise the kernel would read a page to write part of it.
@@ -138,7 +142,7 @@ func (v *view) reopen(n *node, flag wake.OpenFlag) error {
 		v.attach(n, recordedFile{strings.NewReader(e.Data)}, flag)
 		return nil
 	}
-	f, _, err := v.call.Host.Open(n.path(), flag, 0)
+	f, _, err := v.call.Host.OpenForProgram(n.path(), flag, 0)
 	if err != nil {
 		return err
 	}
@@ -199,6 +203,9 @@ func (v *view) Read(_ <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadRe
 
 	n.read, v.readInput = true, v.readInput || n.inputPath != ""
 	v.noteRead(n)
+	if err := v.noteSource(n); err != nil {
+		return nil, v.status(v.abort(err))
+	}
 	got, err := n.file.ReadAt(buf[:in.Size], int64(in.Offset))
 	if in.Offset == 0 {
 		n.head = terminal.Digest(buf[:min(got, headSize)])

@@ -11,6 +11,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/triggers/internal/result"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -282,7 +283,11 @@ func (v *view) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newName str
 		err = v.holdSources(to.children[newName])
 	}
 	if err == nil {
-		err = v.noteDenied(v.call.Host.Rename(from.below(oldName), p), p, from.below(oldName))
+		err = v.call.Host.RenameItself(from.below(oldName), p)
+		if errors.Is(err, result.ErrUnguarded) { // mv then makes a copy, which becomes a result
+			return fuse.EXDEV
+		}
+		err = v.noteDenied(err, p, from.below(oldName))
 	}
 	if err != nil {
 		return v.status(err)

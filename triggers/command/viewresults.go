@@ -12,7 +12,8 @@ import (
 
 // This file applies wake.Cmd.From. What a program writes derives from those sources. A file that it
 // extends, or reads and then replaces, derives from its earlier content too: otherwise the last
-// upload would decide who reads a table of all.
+// upload would decide who reads a table of all. The Host then closes the results to those who cannot
+// read the other files that the program has read.
 
 // holdSources must be called before a file or directory loses its name or its content, since
 // results get their permissions only when the program has ended. n may be nil.
@@ -42,6 +43,15 @@ func (v *view) holdSources(n *node) error {
 		v.held[source] = true
 	}
 	return nil
+}
+
+// noteSource precedes each read of a file. The program itself belongs to the function.
+func (v *view) noteSource(n *node) error {
+	if !n.mayBeRead || n.isSource || n.created || n.program {
+		return nil
+	}
+	n.isSource = true
+	return v.call.Host.NoteRead(n.file, n.path())
 }
 
 // sourcesOf returns the sources of a file that the program has written.
@@ -79,8 +89,8 @@ func (v *view) context() *wake.Context { return wake.NewContext(v.call.Host, wak
 
 // finish closes what the kernel has not released, and applies wake.Cmd.From.
 func (v *view) finish() {
-	if len(v.from) > 0 {
-		defer v.call.Host.ReleaseSources()
+	if v.call.Host != nil {
+		defer v.call.Host.EndProgram()
 	}
 
 	var results []*node

@@ -36,6 +36,7 @@ func python(t *testing.T, source string) (*cluster, func(args string) funcapi.En
 	c := newClusterWith(t, pool)
 	prog, err := script.Compile("f", map[string]string{"f.go": fmt.Sprintf(`//wake:on arrive /never
 //wake:allow run python3
+//wake:publish /
 package main
 
 import (

@@ -159,7 +159,7 @@ func TestResultFollowsFolderThatClosesDuringCall(t *testing.T) {
 		if changed, err := h.RenewSource("/in/f"); !changed || err != nil {
 			t.Errorf("the source has changed: %v, %v", changed, err)
 		}
-		h.ReleaseSources()
+		h.EndProgram()
 		c.AsRoot(func(w testcluster.World, _ *host.Host) { must(t, w.Chown("/in", bob, bob)) })
 
 		must(t, w.WriteFileFrom("/out/r", nil, "/in/f"))

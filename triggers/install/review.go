@@ -42,6 +42,9 @@ func Describe(s *script.Spec, owner uint32) []funcapi.ReviewLine {
 	}
 	add("reads", s.Read...)
 	add("writes", s.Write...)
+	for _, folder := range s.Publish {
+		add("publishes", folder+publishText)
+	}
 	orNone("requests", s.HTTP)
 	add("connects to", s.TCP...)
 	if s.Image != nil {
@@ -71,6 +74,7 @@ func Describe(s *script.Spec, owner uint32) []funcapi.ReviewLine {
 }
 
 const (
+	publishText   = ", also what it makes of private files"
 	loopbackText  = "its programs may use TCP among themselves"
 	usageText     = "it may read what all users store and use in "
 	statusText    = "it may read the problems of the cluster and of all functions"
@@ -109,6 +113,7 @@ func Wider(old, next *script.Spec, oldOwner, owner uint32) (lines []funcapi.Revi
 		beyond("reads", slices.Concat(old.Read, old.Write), next.Read, foldersContain)
 		beyond("writes", old.Write, next.Write, foldersContain)
 	}
+	beyond("publishes", old.Publish, next.Publish, foldersContain)
 	beyond("requests", old.HTTP, next.HTTP, PrefixesContain)
 	beyond("connects to", old.TCP, next.TCP, slices.Contains)
 	beyond("programs", old.Programs(), next.Programs(), slices.Contains)

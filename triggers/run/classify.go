@@ -173,8 +173,19 @@ func (f *facts) endOfSuccess() CallEnd {
 }
 
 func (f *facts) endOfStoreError() CallEnd {
+	if end, refused := f.endOfRefusal(); refused {
+		return end
+	}
+
 	err := fmt.Errorf("cannot store its results: %w", f.storeErr)
+	unsafe, isUnsafe := errors.AsType[*host.UnsafeError](f.storeErr)
 	switch {
+	case isUnsafe && f.changedSinceGate:
+		return CallEnd{Kind: EndConflict, Err: errChangedSinceGate}
+	case isUnsafe:
+		return Failed(&FunctionError{Msg: unsafe.Error(), Permanent: true})
+	case f.lostMetadata:
+		return Failover(err)
 	case f.fullDisks && !f.dryRun:
 		return CallEnd{Kind: EndNoSpace, Err: errDisksFull}
 	case f.waited:

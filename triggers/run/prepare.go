@@ -54,6 +54,7 @@ func (a *attempt) newHost(ctx context.Context, meta fs.Meta) *host.Host {
 	}
 
 	h.Confine(spec)
+	h.Declare(spec)
 	h.ServeFiles(a.prog.Files)
 	h.AllowAppends(spec)
 	h.SetEventFiles(filesOf(a.call))

@@ -129,7 +129,7 @@ func (d *directives) apply(pos token.Pos, verb string, args []word, text string)
 		before, given := len(d.errs), len(args)
 		args = d.expandAll(verb, args)
 		// Optional parameters that are empty grant nothing.
-		takesNames := verb == "secret" || verb == "needs"
+		takesNames := slices.Contains([]string{"secret", "needs", "publish", "overwrite"}, verb)
 		unused := len(args) < given && (takesNames && len(args) == 0 || verb == "allow" && len(args) == 1)
 		confines := unused && verb == "allow" && (args[0].text == "read" || args[0].text == "write")
 		if len(d.errs) > before || unused && !confines {
@@ -151,6 +151,10 @@ func (d *directives) apply(pos token.Pos, verb string, args []word, text string)
 		d.needs(pos, args)
 	case "append":
 		d.appends(pos, args)
+	case "publish":
+		d.resultPaths(pos, verb, args, &d.spec.Publish)
+	case "overwrite":
+		d.resultPaths(pos, verb, args, &d.spec.Overwrite)
 	case "budget":
 		d.budget(pos, args)
 	case "concurrency":
@@ -200,7 +204,7 @@ func (d *directives) apply(pos token.Pos, verb string, args []word, text string)
 }
 
 const directiveNames = "on, every, needs, budget, concurrency, attempts, settle, batch, order, limit, allow, secret, " +
-	"param, files, append, ignore, history, failures, compiled, image and idle"
+	"param, files, append, publish, overwrite, ignore, history, failures, compiled, image and idle"
 
 // once reports an error, and returns false, if the setting has appeared before.
 func (d *directives) once(pos token.Pos, what string) bool {

@@ -12,7 +12,7 @@ import (
 // does not join a path to the next.
 
 // takesPaths lists the directives whose words may be quoted.
-var takesPaths = []string{"on", "needs", "allow", "files", "image"}
+var takesPaths = []string{"on", "needs", "allow", "files", "image", "publish", "overwrite"}
 
 func isBlank(c byte) bool { return c == ' ' || c == '\t' }
 
@@ -104,7 +104,7 @@ func GlobsText(globs, exclusions []string) string {
 // has errors. If there is one, the quoted form replaces the errors from number first on, which
 // would suggest other paths.
 func (d *directives) adviseQuotes(verb string, args []word, first int) {
-	if verb != "files" && len(args) > 0 {
+	if !slices.Contains([]string{"files", "publish", "overwrite"}, verb) && len(args) > 0 {
 		if verb == "allow" && !slices.Contains([]string{"read", "write", "run"}, args[0].text) {
 			return
 		}

@@ -79,6 +79,10 @@ type Spec struct {
 
 	// globs for the files that it only appends to
 	Appends []string `json:"appends,omitempty"`
+	// files and folders in which its results are like any new file, whatever it has read
+	Publish []string `json:"publish,omitempty"`
+	// files and folders in which the result of one file may replace that of another
+	Overwrite []string `json:"overwrite,omitempty"`
 
 	// `wakefs function new` has written it around a command line, so its author may know no Go
 	FromCommand bool `json:"from_command,omitempty"`

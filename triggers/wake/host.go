@@ -16,7 +16,7 @@ const (
 	OpenWrite           // does not require OpenRead
 	OpenCreate          // create a missing file, but not its parents
 	OpenExcl            // with OpenCreate: fail with fs.ErrExist if the file exists
-	OpenTrunc           // with OpenWrite: truncate the file
+	OpenTrunc           // with OpenWrite: truncate the file, or replace it if it has other hard links
 )
 
 // Attr describes one inode, as a Host reports it.

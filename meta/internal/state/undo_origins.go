@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
 // setOrigin gives an inode that the Tx has edited its origin. Only new content changes that.
@@ -77,4 +78,13 @@ func (u *txUndo) findSource(ino fs.Ino) (p string, version fs.Version, err error
 		p, err = path(n, u.inodeBefore)
 	}
 	return p, n.Version, err
+}
+
+// OriginXattr returns the value of fs.OriginXattr. KindNotFound.
+func OriginXattr(r kv.Reader, ino fs.Ino) ([]byte, error) {
+	made, err := GetProvenance(r, ino)
+	if err != nil {
+		return nil, err
+	}
+	return made.Origin.Append(nil), nil
 }

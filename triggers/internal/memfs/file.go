@@ -3,6 +3,7 @@ package memfs
 import (
 	"io"
 	"io/fs"
+	"maps"
 	"path"
 
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -40,6 +41,14 @@ func (t *FS) Open(name string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostF
 		return nil, wake.Attr{}, wake.ErrIsDir
 	case !n.attr.Mode.IsRegular():
 		return nil, wake.Attr{}, fs.ErrInvalid
+	case flag&wake.OpenTrunc != 0 && n.attr.Nlink > 1: // its other names keep the content
+		if err := t.drop(dir, last); err != nil {
+			return nil, wake.Attr{}, err
+		}
+		old := n
+		n = t.newNode(old.attr.Mode.Perm())
+		n.attr.UID, n.attr.GID, n.acl, n.xattrs = old.attr.UID, old.attr.GID, old.acl, maps.Clone(old.xattrs)
+		t.add(dir, last, n)
 	case flag&wake.OpenTrunc != 0:
 		if err := n.resize(0); err != nil {
 			return nil, wake.Attr{}, err

@@ -17,6 +17,12 @@ func (d *Deriver) SetAccess(name string, from []string, change wake.Change) (isW
 	if err != nil {
 		return false, err
 	}
+	if d.publishes(name) {
+		s.barriers = nil
+		if err := s.intersect(); err != nil {
+			return false, err
+		}
+	}
 	file, err := d.Files.Inode(name)
 	if err != nil {
 		return false, err
@@ -82,7 +88,7 @@ func mayReadAs(list acl.List, tag acl.Tag) bool {
 // withMode returns the ACL of a file of some group after a chmod, which may be nil. A class of
 // users that would read more than the sources allow keeps what it has.
 func (s *sources) withMode(file *Inode, gid uint32, mode *iofs.FileMode) (list acl.List, hasAll bool) {
-	list = slices.Clone(file.list())
+	list = slices.Clone(file.List())
 	if mode == nil {
 		return list, true
 	}

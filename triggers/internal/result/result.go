@@ -52,7 +52,15 @@ type Deriver struct {
 	// Account returns the identity of a user of the console, or nil if the ID has never had an
 	// account. Account may be nil.
 	Account func(uid uint32) (*fs.Cred, error)
+	// Publishes reports whether a result at a path is to be like any new file there, whatever its
+	// sources are. It may be nil.
+	Publishes func(name string) bool
+	// DefaultACL returns the directory of a file, with its default ACL in place of the access ACL.
+	// It may be nil.
+	DefaultACL func(name string) (Inode, error)
 }
+
+func (d *Deriver) publishes(name string) bool { return d.Publishes != nil && d.Publishes(name) }
 
 // Create opens name for writing, as an empty file with the owner and ACL of a result of the sources
 // in from. It returns fs.ErrInvalid if there is no source.
@@ -66,12 +74,15 @@ func (d *Deriver) Create(name string, from []string) (wake.HostFile, error) {
 		return nil, err
 	}
 	var f wake.HostFile
-	err = d.withParents(name, func() (err error) {
+	err = d.WithParents(name, func() (err error) {
 		f, _, err = d.Files.Open(name, wake.OpenWrite|wake.OpenCreate|wake.OpenTrunc, 0o644)
 		return err
 	})
 	if err != nil {
 		return nil, err
+	}
+	if d.publishes(name) {
+		return f, nil
 	}
 	file, err := d.Files.Inode(name)
 	if err == nil {
@@ -91,7 +102,7 @@ func (d *Deriver) Restrict(name string, from []string) error {
 		return err
 	}
 	file, err := d.Files.Inode(name)
-	if err != nil {
+	if err != nil || d.publishes(name) {
 		return err
 	}
 	if !file.IsDir() && file.Nlink > 1 && file.UID != s.owner {
@@ -118,7 +129,12 @@ func (d *Deriver) keepOrRemove(name string, s *sources) (kept bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if !s.wouldLeakThrough(&old) {
+	// A published result is made anew unless everybody can read it: its sources may have closed it.
+	isFit := !s.wouldLeakThrough(&old)
+	if d.publishes(name) {
+		isFit = old.AdmitsAll()
+	}
+	if isFit {
 		return true, nil
 	}
 	err = d.Files.Remove(name)
@@ -126,7 +142,7 @@ func (d *Deriver) keepOrRemove(name string, s *sources) (kept bool, err error) {
 		return false, err
 	}
 	// A function that may write the file but not its directory can only tighten the permissions.
-	if old.UID == s.owner {
+	if old.UID == s.owner || d.publishes(name) {
 		return true, nil
 	}
 	if trusted, lookupErr := s.areReadableBy(old.UID); trusted || lookupErr != nil {
@@ -135,8 +151,8 @@ func (d *Deriver) keepOrRemove(name string, s *sources) (kept bool, err error) {
 	return false, err
 }
 
-// withParents calls create, and once more after making the parent of name if that was missing.
-func (d *Deriver) withParents(name string, create func() error) error {
+// WithParents calls create, and once more after making the parent of name if that was missing.
+func (d *Deriver) WithParents(name string, create func() error) error {
 	err := create()
 	parent := path.Dir(name)
 	if !errors.Is(err, iofs.ErrNotExist) || parent == "/" {
@@ -145,7 +161,7 @@ func (d *Deriver) withParents(name string, create func() error) error {
 
 	// If the parent exists after all, another call has just made it, or it is a dangling symbolic
 	// link. create tells which.
-	err = d.withParents(parent, func() error { return d.Files.MakeResultDir(parent) })
+	err = d.WithParents(parent, func() error { return d.Files.MakeResultDir(parent) })
 	if err != nil && !errors.Is(err, iofs.ErrExist) {
 		return err
 	}
@@ -158,6 +174,9 @@ func (d *Deriver) restrict(name string, file *Inode, s *sources, mayBeNew bool) 
 	if err := d.chown(name, file, s); err != nil {
 		return err
 	}
+	if err := d.admitTeam(name, s); err != nil {
+		return err
+	}
 	list := s.audience.List(file.UID, file.GID, file.IsDir())
 	if !file.IsDir() && file.Mode&(fs.ModeSetUID|fs.ModeSetGID|fs.ModeSticky) != 0 {
 		if err := d.Files.SetAttr(name, wake.Change{Mode: new(iofs.FileMode(list.Mode()))}); err != nil {
@@ -168,10 +187,28 @@ func (d *Deriver) restrict(name string, file *Inode, s *sources, mayBeNew bool) 
 	// further readers by then. A precondition on the directory would make all calls that write there
 	// conflict, so the transaction sets the ACL even if it looks right.
 	couldGainReaders := mayBeNew && !s.audience.IsPublic()
-	if slices.Equal(list, file.list()) && !couldGainReaders {
+	if slices.Equal(list, file.List()) && !couldGainReaders {
 		return nil
 	}
 	return d.Files.SetACL(name, list)
+}
+
+// admitTeam lets those readers of a result change it who could change any new file beside it.
+func (d *Deriver) admitTeam(name string, s *sources) error {
+	if d.DefaultACL == nil {
+		return nil
+	}
+	dir, err := d.DefaultACL(name)
+	if err != nil || dir.ACL == nil {
+		return err
+	}
+
+	var newGroup *uint32
+	if dir.Mode&fs.ModeSetGID != 0 {
+		newGroup = &dir.GID
+	}
+	s.audience.AdmitWriters(dir.ACL, newGroup)
+	return nil
 }
 
 // chown gives a result its owner and group as far as the function may, and updates file.
@@ -197,8 +234,33 @@ func (d *Deriver) chown(name string, file *Inode, s *sources) error {
 	return err
 }
 
-// list returns the ACL, or the one that the permission bits stand for.
-func (n *Inode) list() acl.List {
+// AdmitsAll reports whether every user may read a file, or enter a directory.
+func (n *Inode) AdmitsAll() bool {
+	switch {
+	case n.ACL != nil:
+		audience := n.ACL.Audience(&n.Attr)
+		if n.IsDir() {
+			audience = n.ACL.Visitors(&n.Attr)
+		}
+		return audience.IsPublic()
+	case n.IsDir():
+		return n.Mode&0o111 == 0o111
+	}
+	return n.Mode&0o444 == 0o444
+}
+
+// SetList replaces the ACL, and with it the permission bits.
+func (n *Inode) SetList(list acl.List) { n.ACL, n.Mode = list, n.Mode&^0o777|list.Mode() }
+
+// ListInGroup returns an ACL that admits the same readers and writers to a file of another owner and
+// group.
+func (n *Inode) ListInGroup(uid, gid uint32) acl.List {
+	audience := n.ACL.Audience(&n.Attr)
+	return audience.List(uid, gid, false)
+}
+
+// List returns the ACL, or the one that the permission bits stand for.
+func (n *Inode) List() acl.List {
 	if n.ACL == nil {
 		return acl.FromMode(n.Mode)
 	}

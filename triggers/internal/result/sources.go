@@ -184,5 +184,5 @@ func (s *sources) wouldLeakThrough(old *Inode) bool {
 	sameReader := func(a, b acl.Entry) bool { return a.Same(b) && a.Perm&mayRead == b.Perm&mayRead }
 	wanted := s.audience.List(old.UID, old.GID, false)
 	isPrivate := old.Mode&0o044 == 0
-	return !isPrivate && !slices.EqualFunc(old.list().Effective(), wanted.Effective(), sameReader)
+	return !isPrivate && !slices.EqualFunc(old.List().Effective(), wanted.Effective(), sameReader)
 }

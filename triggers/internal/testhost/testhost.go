@@ -34,6 +34,12 @@ func (h *Host) Open(p string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostFi
 	return h.Host.Open(p, flag, perm&^h.umask)
 }
 
+func (h *Host) OpenForProgram(p string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostFile, wake.Attr, error) {
+	return h.Open(p, flag, perm)
+}
+
+func (h *Host) RenameItself(old, p string) error { return h.Rename(old, p) }
+
 func (h *Host) Mkdir(p string, perm fs.FileMode) error { return h.Host.Mkdir(p, perm&^h.umask) }
 
 func (h *Host) RecentStat(p string) (wake.Attr, error) { return h.Stat(p, false) }
@@ -51,9 +57,12 @@ func (*Host) Peek(_, _ []string, _ int) ([]string, map[string][]string) { return
 
 func (*Host) SetAccess(string, []string, wake.Change) (isWhole bool, err error) { return false, nil }
 
-func (*Host) HoldSource(string) error          { return nil }
-func (*Host) RenewSource(string) (bool, error) { return false, nil }
-func (*Host) ReleaseSources()                  {}
+func (*Host) HoldSource(string) error              { return nil }
+func (*Host) RenewSource(string) (bool, error)     { return false, nil }
+func (*Host) BeginProgram(string, []string)        {}
+func (*Host) EndProgram()                          {}
+func (*Host) NoteRead(wake.HostFile, string) error { return nil }
+func (*Host) NoteAppend(wake.HostFile)             {}
 
 func (*Host) Key() string          { return "" }
 func (*Host) SharedBy(sync.Locker) {}

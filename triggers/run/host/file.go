@@ -21,12 +21,34 @@ type File struct {
 	name    string // the path by which it was opened
 	written bool   // the host has it among the written files
 	atEnd   bool   // see appends.go
+
+	out   *output // nil unless it is open for writing
+	trail Trail   // the way to it, until the call has noted that it reads the file
+	// mayBeOutdated says that the directories in trail may have come from the cache.
+	mayBeOutdated bool
+	// isForProgram says that reads count only with NoteRead.
+	isForProgram bool
 }
 
 func (f *File) noteWrite() {
 	if !f.written {
 		f.h.wrote.Add(f.name)
 		f.written = true
+	}
+}
+
+func (f *File) noteOwnRead() error {
+	if f.isForProgram {
+		return nil
+	}
+	return f.noteRead()
+}
+
+// noteContent records that the call has put data into the file.
+func (f *File) noteContent() {
+	f.noteWrite()
+	if f.out != nil {
+		f.out.isChanged = true
 	}
 }
 
@@ -37,6 +59,9 @@ func (f *File) ReadAt(p []byte, off int64) (int, error) {
 	}
 	if off < 0 {
 		return 0, iofs.ErrInvalid
+	}
+	if err := f.noteOwnRead(); err != nil {
+		return 0, toScript(err)
 	}
 	n, err := f.f.ReadAt(f.h.ctx, p, off)
 	if err != nil {
@@ -60,7 +85,7 @@ func (f *File) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.f.WriteAt(f.h.ctx, p, off, f.atEnd); err != nil {
 		return 0, toScript(err)
 	}
-	f.noteWrite()
+	f.noteContent()
 	return len(p), nil
 }
 
@@ -78,6 +103,10 @@ func (h *Host) Share(dst, src wake.HostFile, size int64) (int64, error) {
 	if from.flag&wake.OpenRead == 0 || to.flag&wake.OpenWrite == 0 {
 		return 0, iofs.ErrPermission
 	}
+	if err := from.noteOwnRead(); err != nil {
+		return 0, toScript(err)
+	}
+	to.noteContent()
 	n, err := client.CopyRange(h.ctx, from.f, 0, to.f, 0, size)
 	return n, toScript(err)
 }
@@ -111,6 +140,9 @@ func (f *File) truncate(size int64) error {
 
 // Close implements wake.HostFile.
 func (f *File) Close() error {
+	if f.out != nil {
+		f.h.outputs.noteClosed(f.out)
+	}
 	err := f.f.Flush(f.h.ctx)
 	return toScript(errors.Join(err, f.f.Release(f.h.ctx)))
 }

@@ -1,7 +1,7 @@
 // Package host is the file system as one call of a function sees it: a client inside an optimistic
 // transaction, with the rights of the function's owner.
 //
-// A Host serves the calls of package wake (paths.go, file.go), and collects their changes in a Tx.
+// A Host serves the calls of package wake (paths.go, open.go, file.go), and collects their changes in a Tx.
 // Its user then commits the result of Fold while it holds the locks of LockClaims, or calls
 // Abandon, and closes the View. A Resolver keeps symbolic links from leading a function to other
 // users' files, and fence.go a confined function within its folders. ownfiles.go serves the files
@@ -10,6 +10,10 @@
 // files their permissions. peek.go looks at what a program was not shown. whole.go keeps a call
 // from files that are being written. cache.go saves requests to the leader, and batch.go syncs.
 // state.go creates the function's folder in /state. appends.go lets calls share a log.
+//
+// inputs.go and outputs.go record what the call reads and writes. From that record, finish.go and
+// moves.go see to it that no file gains a reader, collisions.go that no file loses its result to
+// another, and effects.go tells whether the call may be repeated.
 package host
 
 import (
@@ -24,6 +28,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/run/internal/fold"
 	"github.com/wakefs/wakefs/triggers/run/internal/rebase"
 	"github.com/wakefs/wakefs/triggers/run/internal/written"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // Host is the file system as one invocation sees and changes it: a client inside an optimistic
@@ -53,7 +58,11 @@ type Host struct {
 	work  workFolder
 	held  map[string][]origin // by path; see HoldSource
 	named namedSources
-	again atomic.Bool
+	// function is nil unless the Host serves a function; see Declare.
+	function *script.Spec
+	inputs   inputs
+	outputs  outputs
+	again    atomic.Bool
 	// umask is that of a program, while it creates a file or directory.
 	umask uint32
 	// paths resolves every path of the function; the client's own methods follow any link.
@@ -87,10 +96,14 @@ func New(ctx context.Context, meta fs.Meta, stripes *client.Stripes, clock func(
 }
 
 // Fold returns the Tx to commit, once all of its data is on the disks. It lacks the files that the
-// call has created and removed again. The call must have ended. The errors are those of
-// client.Stripes.Write.
+// call has created and removed again. The call must have ended. The errors are an *UnsafeError,
+// and those of the metadata and of client.Stripes.Write.
 func (h *Host) Fold(ctx context.Context) (*fs.Tx, error) {
+	err := h.finish()
 	tx := h.Tx()
+	if err != nil {
+		return nil, err
+	}
 	ops, unused := fold.Ops(tx)
 	h.deleteStripes(ctx, unused)
 

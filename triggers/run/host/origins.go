@@ -41,21 +41,31 @@ func (h *Host) origins(name string) ([]origin, error) {
 	if err != nil {
 		return nil, toScript(err)
 	}
-	var o origin
-	if o.file, err = h.withACL(trail.End()); err != nil {
-		return nil, toScript(err)
-	}
-	for i := range trail[:len(trail)-1] {
-		dir, err := h.dirInode(&trail[i])
-		if err != nil {
-			return nil, toScript(err)
-		}
-		o.dirs = append(o.dirs, dir)
-	}
-	return []origin{o}, nil
+	o, err := h.originAt(trail)
+	return []origin{o}, toScript(err)
 }
 
-// HoldSource makes results derive from the file at name as it is now, until ReleaseSources. The
+// originAt returns the origin of the file at the end of a trail.
+func (h *Host) originAt(trail Trail) (o origin, err error) {
+	if o.file, err = h.withACL(trail.End()); err != nil {
+		return o, err
+	}
+	o.dirs, err = h.dirInodes(trail[:len(trail)-1])
+	return o, err
+}
+
+func (h *Host) dirInodes(dirs Trail) ([]result.Inode, error) {
+	inodes := make([]result.Inode, len(dirs))
+	for i := range dirs {
+		var err error
+		if inodes[i], err = h.dirInode(&dirs[i]); err != nil {
+			return nil, err
+		}
+	}
+	return inodes, nil
+}
+
+// HoldSource makes results derive from the file at name as it is now, until EndProgram. The
 // sandbox calls it before a program removes or replaces a source.
 func (h *Host) HoldSource(name string) error {
 	found, err := h.origins(name)
@@ -78,9 +88,6 @@ func (h *Host) RenewSource(name string) (changed bool, err error) {
 	return !slices.EqualFunc(before, h.held[name], origin.samePermissions), err
 }
 
-// ReleaseSources ends the effect of HoldSource.
-func (h *Host) ReleaseSources() { h.held = nil }
-
 // remembered reports whether the permissions of a source are not those of the file at its path.
 func (h *Host) remembered(source string) bool {
 	_, held := h.held[source]
@@ -95,15 +102,20 @@ func (h *Host) rememberedBarriers(source, name string) ([][]result.Inode, error)
 	}
 
 	to := h.trailAbove(name)
-	var chains [][]result.Inode
+	return chainsOf(origins, len(to), func(i int) fs.Ino { return to[i].Ino }), nil
+}
+
+// chainsOf returns the barriers of sources for a result that has depth directories above it, whose
+// numbers dirAt returns, from the root down.
+func chainsOf(origins []origin, depth int, dirAt func(int) fs.Ino) (chains [][]result.Inode) {
 	for _, o := range origins {
 		shared := 0
-		for shared < min(len(o.dirs), len(to)) && o.dirs[shared].Ino == to[shared].Ino {
+		for shared < min(len(o.dirs), depth) && o.dirs[shared].Ino == dirAt(shared) {
 			shared++
 		}
 		chains = append(chains, append([]result.Inode{o.file}, o.dirs[shared:]...))
 	}
-	return chains, nil
+	return chains
 }
 
 // trailAbove returns the existing directories on the way to a result.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
-	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/memfs"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -88,101 +87,6 @@ func (h *Host) ReadDir(name, after string, limit int) ([]wake.Attr, error) {
 	return out, nil
 }
 
-// Open implements wake.Host.
-func (h *Host) Open(name string, flag wake.OpenFlag, perm iofs.FileMode) (wake.HostFile, wake.Attr, error) {
-	if h.inWork(name) {
-		return h.workFiles().Open(name, flag, perm&^iofs.FileMode(h.umask))
-	}
-	if h.own.has(name) {
-		return h.own.open(name, flag)
-	}
-	var flags client.OpenFlags
-	if flag&wake.OpenRead != 0 {
-		flags |= client.Read
-	}
-	if flag&wake.OpenWrite != 0 {
-		flags |= client.Write
-	}
-	if flag&wake.OpenTrunc != 0 {
-		flags |= client.Truncate
-	}
-	handle, a, err := h.open(name, flag, flags, fromMode(perm))
-	if err != nil {
-		return nil, wake.Attr{}, toScript(err)
-	}
-	f := &File{h: h, f: handle, flag: flag, name: name, atEnd: h.noteOpen(name, flag, &a)}
-	if flag&(wake.OpenCreate|wake.OpenTrunc) != 0 {
-		f.noteWrite()
-	}
-	return f, toAttr(path.Base(name), &a), nil
-}
-
-func (h *Host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mode uint32) (*client.Handle, fs.Attr, error) {
-	what := read
-	if flag&(wake.OpenWrite|wake.OpenTrunc) != 0 {
-		what = change
-	}
-	a, err := h.paths.resolveFor(h.ctx, what, name, true)
-	switch {
-	case err == nil && flag&wake.OpenCreate != 0 && flag&wake.OpenExcl != 0:
-		return nil, a, fs.E("open", fs.KindExists, name, nil)
-	case err == nil && a.IsDir():
-		return nil, a, fs.E("open", fs.KindIsDir, name, nil)
-	case err == nil:
-		if err := h.mayOpen(&a, flag); err != nil {
-			return nil, a, err
-		}
-		return h.openWhole(name, &a, flags)
-	case fs.KindOf(err) != fs.KindNotFound || flag&wake.OpenCreate == 0:
-		return nil, a, err
-	}
-	dir, base, err := h.paths.parentFor(h.ctx, change, name)
-	if err != nil {
-		return nil, a, err
-	}
-	handle, a, err := h.c.Create(h.ctx, &h.cred, dir.Ino, base, mode, h.umask, flags&^client.Truncate)
-	if fs.KindOf(err) == fs.KindExists && flag&wake.OpenExcl == 0 {
-		// Another call or a program has just made the file: open it. The commit will conflict.
-		if _, no := h.paths.resolveFor(h.ctx, what, name, true); fs.KindOf(no) != fs.KindNotFound {
-			return h.open(name, flag, flags, mode)
-		}
-
-		// A dangling symbolic link: create its target.
-		if target, no := h.paths.danglingTarget(h.ctx, name); no == nil {
-			if !strings.HasPrefix(target, "/") {
-				target = name[:strings.LastIndexByte(name, '/')+1] + target
-			}
-			return h.open(target, flag, flags, mode)
-		}
-	}
-	return handle, a, err
-}
-
-// mayOpen checks the permissions that reads and writes will need, so that the caller learns of them
-// when it opens the file, as from open(2).
-func (h *Host) mayOpen(a *fs.Attr, flag wake.OpenFlag) error {
-	if h.cred.UID == 0 || a.Ino.IsPast() {
-		return nil
-	}
-	var want uint32
-	if flag&wake.OpenRead != 0 {
-		want |= 4
-	}
-	if flag&wake.OpenWrite != 0 {
-		want |= 2
-	}
-	// The transaction shows an ACL only to readers of the file, and the session only committed
-	// ones.
-	list, err := acl.Read(h.ctx, h.spec, a, acl.Access)
-	if fs.KindOf(err) == fs.KindAccess {
-		list, err = acl.Read(h.ctx, h.meta, a, acl.Access)
-	}
-	if err == nil && !list.Permits(a, &h.cred, want) {
-		err = fs.KindAccess
-	}
-	return err
-}
-
 // atNew is like at, for a name that is to be created.
 func (h *Host) atNew(what access, name string, do func(dir fs.Ino, base string) error) error {
 	if name == "/" {
@@ -245,13 +149,14 @@ func (h *Host) Remove(name string) error {
 		_, err = h.c.Unlink(h.ctx, &h.cred, dir, base, a.IsDir())
 		if err == nil {
 			h.wrote.Remove(name)
+			h.outputs.noteUnlinked(name, a.Ino, a.IsRegular())
 		}
 		return err
 	})
 }
 
-// Rename implements wake.Host.
-func (h *Host) Rename(oldName, newName string) error {
+// rename is rename(2), without the guard of moves.go.
+func (h *Host) rename(oldName, newName string) error {
 	if h.inWork(oldName) || h.inWork(newName) {
 		return h.withinWork((*memfs.FS).Rename, oldName, newName)
 	}
@@ -267,8 +172,13 @@ func (h *Host) Rename(oldName, newName string) error {
 			return err
 		}
 
+		moved, err := h.c.Lookup(h.ctx, from, base)
+		if err != nil {
+			return err
+		}
+
 		op := &fs.Rename{Parent: from, Name: base, NewParent: to.Ino, NewName: newBase}
-		_, err = h.c.Rename(h.ctx, &h.cred, op)
+		replaced, err := h.c.Rename(h.ctx, &h.cred, op)
 		isScript := strings.HasPrefix(newName, fs.ScriptDir+"/") // the refusal has another reason there
 		if fs.KindOf(err) == fs.KindCrossDevice && !isScript {
 			h.paths.refused = fmt.Errorf("%q cannot move to another quota: the move would take more than %d files "+
@@ -276,6 +186,8 @@ func (h *Host) Rename(oldName, newName string) error {
 		}
 		if err == nil {
 			h.wrote.Rename(oldName, newName)
+			h.outputs.noteUnlinked(newName, replaced.Ino, replaced.IsRegular())
+			h.outputs.noteMoved(oldName, newName, &moved)
 		}
 		return err
 	})
@@ -308,8 +220,8 @@ func (h *Host) Readlink(name string) (string, error) {
 	return t, toScript(err)
 }
 
-// Link implements wake.Host.
-func (h *Host) Link(oldName, newName string) error {
+// link is link(2), without the guard of moves.go.
+func (h *Host) link(oldName, newName string) error {
 	if h.inWork(oldName) || h.inWork(newName) {
 		return h.withinWork((*memfs.FS).Link, oldName, newName)
 	}
@@ -322,6 +234,9 @@ func (h *Host) Link(oldName, newName string) error {
 	}
 	return h.atNew(change, newName, func(dir fs.Ino, base string) error {
 		_, err := h.c.Link(h.ctx, &h.cred, a.Ino, dir, base)
+		if err == nil {
+			h.outputs.noteLinked(newName, a.Ino)
+		}
 		return err
 	})
 }
@@ -354,8 +269,11 @@ func (h *Host) SetAttr(name string, ch wake.Change) error {
 	if ch.ModTime != nil {
 		op.Set, op.Mtime = op.Set|fs.SetMtime, ch.ModTime.UnixNano()
 	}
-	_, err = h.c.SetAttr(h.ctx, &h.cred, op)
-	return toScript(err)
+	if _, err = h.c.SetAttr(h.ctx, &h.cred, op); err != nil {
+		return toScript(err)
+	}
+	h.noteChange(name, &a, ch)
+	return nil
 }
 
 // SetUmask sets the bits that new files and directories lack, unless they inherit a default ACL.
@@ -418,6 +336,9 @@ func (h *Host) setXattr(name string, op *fs.SetXattr) error {
 	op.Ino = a.Ino
 	if a.IsDir() && acl.IsName(op.Name) {
 		h.setDirACL = true
+	}
+	if out := h.outputs.byIno[a.Ino]; out != nil && acl.IsName(op.Name) {
+		out.hasMode = true
 	}
 	err = h.c.SetXattr(h.ctx, &h.cred, op)
 	if fs.KindOf(err) == fs.KindRange {

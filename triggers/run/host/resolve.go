@@ -49,14 +49,23 @@ func (r *Resolver) Resolve(ctx context.Context, path string, follow bool) (fs.At
 
 // resolveFor is Resolve for an operation that the fence must admit.
 func (r *Resolver) resolveFor(ctx context.Context, what access, path string, follow bool) (fs.Attr, error) {
+	trail, err := r.trailFor(ctx, what, path, follow)
+	if err != nil {
+		return fs.Attr{}, err
+	}
+	return trail.End(), nil
+}
+
+// trailFor is resolveFor, with the directories above the file.
+func (r *Resolver) trailFor(ctx context.Context, what access, path string, follow bool) (Trail, error) {
 	w, err := r.walk(ctx, path, follow)
 	if err == nil {
 		err = r.fence.admit(w.real, what)
 	}
 	if err != nil {
-		return fs.Attr{}, err
+		return nil, err
 	}
-	return w.at.End(), nil
+	return w.at, nil
 }
 
 // Parent is client.Client.Parent with the rule for links.

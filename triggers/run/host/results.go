@@ -21,6 +21,7 @@ func (h *Host) CreateResult(name string, from []string) (wake.HostFile, error) {
 	f, err := create(name, from)
 	if err == nil {
 		h.noteSource(name, source)
+		h.noteNamed(name, from)
 	}
 	return f, err
 }
@@ -35,6 +36,7 @@ func (h *Host) RestrictResult(name string, from []string) error {
 	err := restrict(name, from)
 	if err == nil {
 		h.noteSource(name, h.chooseSource(name, from))
+		h.noteNamed(name, from)
 	}
 	return err
 }
@@ -44,11 +46,8 @@ func (h *Host) SetAccess(name string, from []string, change wake.Change) (isWhol
 	return h.deriver().SetAccess(name, from, change)
 }
 
-// MoveGuarded serves wake.Job.Done and wake.Job.Failed; see result.Deriver.Move.
-func (h *Host) MoveGuarded(old, name string) error { return h.deriver().Move(old, name) }
-
 func (h *Host) deriver() *result.Deriver {
-	d := &result.Deriver{Files: h, UID: h.cred.UID}
+	d := &result.Deriver{Files: h, UID: h.cred.UID, Publishes: h.publishes, DefaultACL: h.defaultAbove}
 	if h.Account != nil {
 		d.Account = func(uid uint32) (*fs.Cred, error) {
 			cred, err := h.Account(uid)
@@ -172,6 +171,22 @@ func (h *Host) dirInode(dir *fs.Attr) (result.Inode, error) {
 		return h.inode(dir.Ino)
 	}
 	return result.Inode{Attr: *dir, ACL: list}, nil
+}
+
+// defaultAbove returns the directory of a file, with its default ACL in place of the other. As in
+// dirInode, that is no precondition.
+func (h *Host) defaultAbove(name string) (result.Inode, error) {
+	dir, _, err := h.paths.Parent(h.ctx, name)
+	if err != nil || !dir.HasXattr {
+		return result.Inode{}, toScript(err)
+	}
+
+	var from acl.Source = h.meta
+	if _, isOwn := h.cache.made[dir.Ino]; isOwn || h.setDirACL {
+		from = h.spec
+	}
+	list, err := acl.Read(h.ctx, from, &dir, acl.Default)
+	return result.Inode{Attr: dir, ACL: list}, toScript(err)
 }
 
 // SetACL implements result.Files.

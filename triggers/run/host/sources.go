@@ -31,14 +31,7 @@ func (h *Host) Sources() *fs.Sources {
 // file of an event, or else the first other than the result. It returns 0 if there is none, and for
 // the file of the only event, which the metadata assumes.
 func (h *Host) chooseSource(result string, from []string) fs.Ino {
-	if h.named.events == nil {
-		h.named.events = map[string]bool{}
-		for _, name := range h.work.events {
-			h.named.events[name] = true
-		}
-	}
-
-	if i := slices.IndexFunc(from, func(name string) bool { return h.named.events[name] }); i >= 0 {
+	if i := slices.IndexFunc(from, h.isEventFile); i >= 0 {
 		if len(h.work.events) == 1 {
 			return 0
 		}
@@ -54,6 +47,20 @@ func (h *Host) chooseSource(result string, from []string) fs.Ino {
 		}
 	}
 	return 0
+}
+
+// isEventFile reports whether one of the call's events is for a path.
+func (h *Host) isEventFile(name string) bool {
+	if len(h.work.events) <= 1 {
+		return slices.Contains(h.work.events, name)
+	}
+
+	if h.named.events == nil {
+		for _, p := range h.work.events {
+			put(&h.named.events, p, true)
+		}
+	}
+	return h.named.events[name]
 }
 
 // sourceIno returns the file that a source stands for, or 0.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -17,6 +18,14 @@ const stateRoot = "/state"
 
 // StateOf returns the path of a function's state directory.
 func StateOf(function string) string { return stateRoot + "/" + function }
+
+// withinState reports whether a path is in a function's state directory, or in the folder that its
+// parameter State names instead.
+func withinState(spec *script.Spec, name string) bool {
+	return script.Within(name, StateOf(spec.Name)) || slices.ContainsFunc(spec.Params, func(p funcapi.Param) bool {
+		return p.Name == "State" && p.Kind == "folder" && len(p.Value) > 1 && script.Within(name, p.Value)
+	})
+}
 
 // OfferState lets the call create its function's state directory. It must precede the call's reads,
 // and is not for previews, which change nothing and may have any name.

@@ -40,6 +40,7 @@ func (h *Host) Admit(call []fs.Invocation, pass *gate.Pass) {
 
 	for i := range call {
 		e := &call[i].Event
+		put(&h.inputs.eventInos, e.Path, e.Ino)
 		if e.Type != fs.EventArrive {
 			continue
 		}

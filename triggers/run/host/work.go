@@ -102,7 +102,7 @@ func (h *Host) workOrigins(name string) ([]origin, error) {
 		if w.err != nil {
 			return nil, w.err
 		}
-		list = w.usual
+		list = slices.Concat(w.usual, h.inputs.closed.origins)
 	}
 
 	// The file's own mode counts if it has no source, or was made private. Then it is private to
@@ -179,6 +179,9 @@ func (h *Host) restrictInWork(name string, from []string) error {
 	a, err := h.workFiles().Stat(name, true)
 	if err != nil {
 		return err
+	}
+	if p := h.inputs.program; p != nil {
+		sources = append(sources, p.closed.origins...)
 	}
 	h.work.sources[a.Ino] = sources
 	return nil

@@ -297,7 +297,7 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 // shownRights has the labels of those lines of a review that printFunction does not make itself.
 var shownRights = map[string]string{
 	"image": "image", "loopback": "loopback", "files": "files", "reads": "may read", "writes": "may write",
-	"usage": "usage", "history": "history", "parameter": "parameter",
+	"publishes": "publishes", "usage": "usage", "history": "history", "parameter": "parameter",
 }
 
 func budgetText(b *admin.Budget) string {

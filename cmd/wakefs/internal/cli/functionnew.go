@@ -148,7 +148,7 @@ changed for the time of --settle. {file} and {dir} are then that folder.`,
 // commandFlagGroups has each of the commandFlags under its heading.
 var commandFlagGroups = []struct{ heading, flags string }{
 	{"The files of a command", "in match settle every done failed ignore-handled"},
-	{"Its results", "out stdout flat expect append"},
+	{"Its results", "out stdout flat expect append publish overwrite"},
 	{"What else it uses", "with without home env secret read write server loopback"},
 	{"Its container", "image volume entrypoint workdir"},
 	{"Its speed and limits", "warm concurrency budget"},

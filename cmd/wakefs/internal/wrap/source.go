@@ -103,6 +103,12 @@ func (b *builder) directives() (lines []string) {
 	add("allow path", script.QuotePath, b.NodePaths...)
 	add("allow read", script.QuotePath, b.o.Read...)
 	add("allow write", script.QuotePath, append(written, b.o.Write...)...)
+	if b.o.Publish {
+		add("publish", script.QuotePath, "${Out}")
+	}
+	if b.o.Overwrite {
+		add("overwrite", script.QuotePath, append([]string{"${In}", "${Out}"}, b.o.Write...)...)
+	}
 	add("allow tcp", strings.TrimSpace, b.o.Servers...)
 	add("append", b.appendGlob, b.o.Append...)
 	add("secret", strings.TrimSpace, b.o.Secrets...)

@@ -46,6 +46,8 @@ type Options struct {
 	Expect       []string // the results without which a call fails
 
 	IgnoreHandled bool // //wake:ignore handled
+	Publish       bool // //wake:publish for Out
+	Overwrite     bool // //wake:overwrite for all folders that the command may write
 
 	With        []string // further local paths
 	Without     []string // globs for local paths that the command begins without

@@ -1,0 +1,145 @@
+package host
+
+import (
+	"errors"
+	iofs "io/fs"
+	"path"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// Two files can have one result by accident, as may/report.txt and june/report.txt have in a flat
+// folder, or a.pdf and a.docx in a.txt. The second call would destroy the only result of the first
+// file, so it fails. A result that is named after neither file, such as latest.txt, is meant to be
+// replaced, and so is a result that the call has read, such as a table.
+
+// checkReplaced returns an *UnsafeError if an output replaces the result of another file.
+func (h *Host) checkReplaced(out *output) error {
+	if h.function == nil || !out.isFresh || h.hasReadEarlier(out) {
+		return nil
+	}
+
+	for _, name := range out.paths {
+		earlier, replaces := h.outputs.earlier[name]
+		if !replaces && !h.isBatch() {
+			continue
+		}
+		own := h.namesakes(name, out.from)
+		if len(own) == 0 || h.inState(name) {
+			continue
+		}
+		if !out.isNamed && len(own) == 1 && h.isBatch() { // the metadata cannot tell its event
+			h.noteSource(name, h.eventIno(own[0]))
+		}
+		if h.function.Overwrites(name) {
+			continue
+		}
+
+		other, file := h.rivalInBatch(name, own)
+		if other == "" && replaces {
+			var err error
+			if other, err = h.rivalOf(name, earlier, out); err != nil {
+				return err
+			}
+		}
+		if other != "" {
+			return h.unsafe("%q is the result of %q, and the result of %q would replace it; give each file's result "+
+				"a name of its own, or rename one file, or if the newest file should win, %s",
+				name, other, file, h.function.Advise("add //wake:overwrite "+script.QuotePath(out.dir()), "--overwrite"))
+		}
+	}
+	return nil
+}
+
+func (h *Host) isBatch() bool { return len(h.work.events) > 1 }
+
+// namesakes returns the files after which a result is named: among the events in from if there are
+// any, and otherwise among from and all events.
+func (h *Host) namesakes(name string, from []string) []string {
+	files := slices.DeleteFunc(slices.Clone(from), func(p string) bool { return !h.isEventFile(p) })
+	if len(files) == 0 {
+		files = slices.Concat(from, h.work.events)
+	}
+	return slices.DeleteFunc(files, func(p string) bool { return p == name || h.inWork(p) || !isNamedAfter(name, p) })
+}
+
+// rivalInBatch returns the file of another event, if the call has made the result at name for that
+// file too. file is the one among own whose result has replaced it.
+func (h *Host) rivalInBatch(name string, own []string) (other, file string) {
+	file = own[len(own)-1]
+	if from, isRewritten := h.outputs.rewritten[name]; isRewritten && h.isBatch() {
+		for _, p := range h.namesakes(name, from) {
+			isOwnSource := len(from) > 0 && slices.Contains(own, p)
+			if p != file && !isOwnSource && h.isEventFile(p) {
+				return p, file
+			}
+		}
+	}
+	return "", file
+}
+
+// rivalOf returns the path of the file whose result the inode at name was, if that is another file
+// than those from which the call has made out. A file that is sent again keeps its path, and a file
+// that is renamed keeps its inode.
+func (h *Host) rivalOf(name string, earlier fs.Ino, out *output) (string, error) {
+	// Outside the transaction, the inode is as it was. If it changes, the call conflicts.
+	value, err := h.meta.GetXattr(h.ctx, earlier, fs.OriginXattr)
+	if kind := fs.KindOf(err); kind == fs.KindNoAttr || kind == fs.KindNotFound {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	var made fs.Origin
+	d := fs.Decoder{B: value}
+	if made.Decode(&d); d.Err != nil {
+		return "", errors.Join(iofs.ErrInvalid, d.Err)
+	}
+
+	if made.Trigger != h.function.Name || made.Path == "" || made.Path == name || !isNamedAfter(name, made.Path) {
+		return "", nil
+	}
+	if h.inputs.inodes[made.Ino] || h.inputs.paths[made.Path] {
+		return "", nil
+	}
+	isSame := func(p string) bool { return p == made.Path || h.eventIno(p) == made.Ino }
+	if slices.ContainsFunc(slices.Concat(out.from, h.work.events), isSame) {
+		return "", nil
+	}
+	return made.Path, nil
+}
+
+// eventIno returns the inode of an event's file, which the call may have moved, or else the inode
+// at the path.
+func (h *Host) eventIno(name string) fs.Ino {
+	if ino := h.inputs.eventInos[name]; ino != 0 {
+		return ino
+	}
+	return h.inoAt(name)
+}
+
+// isNamedAfter reports whether the path of a result has the words that a file's name has before its
+// first dot. The top folder does not count, nor do the folders that contain both.
+func isNamedAfter(result, file string) bool {
+	stem, _, _ := strings.Cut(strings.TrimLeft(path.Base(file), "."), ".")
+	wanted := wordsOf(stem)
+
+	names, above := strings.Split(result, "/"), strings.Split(path.Dir(file), "/")
+	skip := 2
+	for skip < len(above) && skip < len(names) && slices.Equal(names[:skip+1], above[:skip+1]) {
+		skip++
+	}
+	return slices.ContainsFunc(names[min(skip, len(names)-1):], func(name string) bool {
+		return strings.Contains(wordsOf(name), wanted) && strings.TrimSpace(wanted) != "" || stem != "" && name == stem
+	})
+}
+
+// wordsOf returns the runs of letters and digits in a name, in lower case, between spaces.
+func wordsOf(name string) string {
+	isBreak := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsNumber(r) }
+	return " " + strings.Join(strings.FieldsFunc(strings.ToLower(name), isBreak), " ") + " "
+}
