@@ -127,7 +127,7 @@ bin/axe.min.js: .ci/axe
 .PHONY: programs
 programs: bin/axe.min.js ## install the programs that the tests of the samples, the README, the console, the model, the disks and the benchmark run
 	@./.ci/deps $(SAMPLE_PROGRAMS) $(WARM_LIBRARIES) curl chromium acl attr jupyter-nbconvert python3-ipykernel fio btrfs-progs \
-	  inotify-tools
+	  inotify-tools $(if $(wildcard $(GOROOT)/test),,golang-src)
 
 .PHONY: run
 run: deps build ## run a node with the sample functions; it mounts ./mnt, serves the console and S3, and takes more FLAGS

@@ -26,21 +26,39 @@ var notForScripts = map[string]string{
 	"fixedbugs/bug257": "long",
 }
 
+// outdated lists the programs of Debian's golang-src that expect what Go has changed since 1.19.
+var outdated = map[string]string{
+	"closure2": "loop variables", "escape": "loop variables", "fixedbugs/issue53309": "type inference",
+	"convert4": "a panic's text", "fixedbugs/issue29190": "a panic's text",
+	"deferprint": "println of floats", "print": "println of floats", "ken/cplx0": "println of floats",
+	"fixedbugs/bug409": "println of floats", "fixedbugs/issue6899": "println of floats",
+	"fixedbugs/issue35576": "println of floats", "typeparam/typeswitch5": "println of floats",
+}
+
 // fiftyMillion names a program with that many calls, which takes a minute under the race detector.
 const fiftyMillion = "fixedbugs/issue59680"
 
-// TestGo runs the programs in Go's own test directory that could be scripts: single files that
-// import only what scripts may. It reads them from GOROOT, and runs every tenth, or those that
-// match the regular expression WAKEFS_GO_TEST.
-func TestGo(t *testing.T) {
+// goTestDir returns Go's own test directory. Some installations of Go lack that directory, and
+// Debian's package golang-src then supplies the directory of an earlier release.
+func goTestDir(t *testing.T) (dir string, isEarlier bool) {
 	out, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	root := filepath.Join(strings.TrimSpace(string(out)), "test")
-	if _, err := os.Stat(root); err != nil {
-		t.Skipf("Go is installed without its test programs: %v", err)
+	for i, goroot := range []string{strings.TrimSpace(string(out)), "/usr/share/go"} {
+		if dir, err := filepath.EvalSymlinks(filepath.Join(goroot, "test")); err == nil {
+			return dir, i > 0
+		}
 	}
+	t.Skip("needs Go's test programs, in GOROOT or from golang-src")
+	return "", false
+}
+
+// TestGo runs the programs in Go's own test directory that could be scripts: single files that
+// import only what scripts may. It runs every tenth, or those that match the regular expression
+// WAKEFS_GO_TEST.
+func TestGo(t *testing.T) {
+	root, isEarlier := goTestDir(t)
 	choice, every := regexp.MustCompile(os.Getenv("WAKEFS_GO_TEST")), 1
 	if choice.String() == "" {
 		every = 10
@@ -54,10 +72,13 @@ func TestGo(t *testing.T) {
 		return strings.TrimSuffix(out, "panic: exit status 0\n"), err
 	}
 	n := 0
-	err = filepath.WalkDir(root, func(path string, d os.DirEntry, err error) error {
+	err := filepath.WalkDir(root, func(path string, d os.DirEntry, err error) error {
 		name, isGo := strings.CutSuffix(strings.TrimPrefix(path, root+"/"), ".go")
 		if err != nil || !isGo || !choice.MatchString(name) || notForScripts[name] != "" {
 			return err
+		}
+		if isEarlier && outdated[name] != "" {
+			return nil
 		}
 		p, ok, err := goProgram(name, path)
 		if err != nil || !ok {
