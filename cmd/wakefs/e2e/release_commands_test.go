@@ -167,7 +167,7 @@ func compareMetrics(t *testing.T, served string) {
 
 // flagUsage matches the first column of a flag's help: its names and its type, without the bit
 // size.
-var flagUsage = regexp.MustCompile(`(?m)^ +((?:-\w, )?--[\w-]+(?: [a-zA-Z]+)?)\d*  `)
+var flagUsage = regexp.MustCompile(`(?m)^ +((?:-\w, )?--[\w-]+(?: [a-zA-Z]+)?)(?:\d*|\[=true\|false\])  `)
 
 // commandList lists every command after "== ", followed by its flags.
 func commandList(cmd *cobra.Command) []string {

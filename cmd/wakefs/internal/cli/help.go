@@ -97,11 +97,22 @@ func printFlags(out io.Writer, cmd *cobra.Command) {
 			sets[heading] = newFlagSet()
 			headings = append(headings, heading)
 		}
-		sets[heading].AddFlag(f)
+		sets[heading].AddFlag(asListed(f))
 	}
 	cmd.LocalFlags().VisitAll(add)
 	cmd.InheritedFlags().VisitAll(add)
 	for _, heading := range slices.Insert(headings, 0, general) {
 		fmt.Fprintf(out, "\n%s:\n%s", heading, sets[heading].FlagUsagesWrapped(helpWidth))
 	}
+}
+
+// asListed returns a flag as the help lists it. Package pflag would add [=true|false] to each flag
+// whose value has the method IsBoolFlag.
+func asListed(f *pflag.Flag) *pflag.Flag {
+	if f.Value.Type() != "bool" {
+		return f
+	}
+	listed := *f
+	listed.Value = struct{ pflag.Value }{f.Value}
+	return &listed
 }
