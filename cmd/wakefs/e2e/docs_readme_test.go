@@ -39,7 +39,7 @@ func newReadmeUser(t *testing.T) *readmeUser {
 	exe, exeErr := os.Executable()
 	root, rootErr := filepath.Abs(repoRoot)
 	err := errors.Join(exeErr, rootErr, os.Mkdir(u.path("bin"), 0o755), os.Symlink(exe, u.path("bin/wakefs")))
-	for _, name := range []string{"Makefile", ".ci", "docs"} {
+	for _, name := range []string{"Makefile", "go.mod", ".ci", "docs"} {
 		err = errors.Join(err, os.Symlink(filepath.Join(root, name), u.path(name)))
 	}
 	if err != nil {
