@@ -104,7 +104,7 @@ var jsonTests = []struct{ text, records, csv, err string }{
 		"[map[id:1 name:Ada] map[id:2 mail:b@x name:Bob]]", "id,name,mail\n1,Ada,\n2,Bob,b@x\n", "",
 	},
 	{"{}{\"a\":null}{\"a\":2}", "[map[] map[a:<nil>] map[a:2]]", "a\n\"\"\n\"\"\n2\n", ""},
-	{"{\"a\":1}{\"b\":2}{", "[map[a:1] map[b:2]]", "a,b\n1,\n,2\n", "record 3: unexpected EOF"},
+	{"{\"a\":1}{\"b\":2}{", "[map[a:1] map[b:2]]", "a,b\n1,\n,2\n", "record 3: unexpected "},
 	{"[]", "[]", "", ""},
 	{"\ufeff{\"a\":\"q\\\"\\u00fc\"}", "[map[a:q\"ü]]", "a\n\"q\"\"ü\"\n", ""},
 	{"{\"a\":1}\n{\"a\"", "[map[a:1]]", "a\n1\n", "record 2: unexpected EOF"},

@@ -43,7 +43,8 @@ func TestHandle(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	status = 200
-	want = `{"event":"arrive","path":"/notify/ä b\n\ufffd","size":0,"time":"2026-01-02T03:04:05Z","uri":"/notify/%C3%A4%20b%0A%FF","version":1}`
+	want = `{"event":"arrive","path":"/notify/ä b\n` + "\ufffd" + `","size":0,` +
+		`"time":"2026-01-02T03:04:05Z","uri":"/notify/%C3%A4%20b%0A%FF","version":1}`
 	if err := Handle(w.Context, w.Arrive("/notify/ä b\n\xff")); err != nil || calls != 3 {
 		t.Errorf("%d calls, %v", calls, err)
 	}

@@ -2,6 +2,8 @@ package wrap
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -35,6 +37,7 @@ type Origin struct {
 	Format    int    // 0 up to release 0.9.0
 	Variables string // a checksum of those that decide what the function gets
 	Folder    uint64 // its inode number, which a copy from elsewhere does not have
+	Replaced  bool   // JSON has replaced bytes that are not UTF-8, such as those of an option
 
 	isOwn bool      // only this user can have written it
 	now   *Function // see present
@@ -72,6 +75,8 @@ func (f *Function) writeOrigin() (err error) {
 		return err
 	}
 
+	_, err = jsonv2.Marshal(o, json.DefaultOptionsV1(), jsontext.AllowInvalidUTF8(false))
+	o.Replaced = err != nil // any other error comes again below
 	text, err := json.Marshal(o)
 	if err != nil {
 		return err
@@ -94,8 +99,8 @@ func ReadOrigin(folder string) *Origin {
 	if errors.Join(unix.Stat(folder, &dir), unix.Lstat(file, &info)) == nil {
 		o.isOwn = dir.Ino == o.Folder && int(info.Uid) == os.Geteuid() && info.Mode&0o077 == 0
 	}
-	// JSON has replaced the bytes of an option that are no UTF-8.
-	o.isOwn = o.isOwn && !strings.Contains(text, `\ufffd`)
+	// Up to release 0.10.0, only this escape showed a replaced byte.
+	o.isOwn = o.isOwn && !o.Replaced && !strings.Contains(text, `\ufffd`)
 	return o
 }
 

@@ -37,6 +37,18 @@ func TestOriginNoticesEdits(t *testing.T) {
 	}
 }
 
+func TestOriginWithReplacedBytesIsNotRepeated(t *testing.T) {
+	for word, repeats := range map[string]bool{"\xff": false, "\ufffd": true} {
+		project(t, map[string]string{"a.sh": "cat $1"})
+		if _, err := compiled(t, options("sh", "a.sh", "{file}", word)).Write(); err != nil {
+			t.Fatal(err)
+		}
+		if err := ReadOrigin("f").Repeat(func(Options) error { return nil }); (err == nil) != repeats {
+			t.Errorf("with the argument %q: %v", word, err)
+		}
+	}
+}
+
 func TestOriginNoticesAddedFiles(t *testing.T) {
 	for _, tt := range []struct {
 		edit  string
