@@ -126,7 +126,7 @@ func (h *Host) eventIno(name string) fs.Ino {
 // first dot. The top folder does not count, nor do the folders that contain both.
 func isNamedAfter(result, file string) bool {
 	stem, _, _ := strings.Cut(strings.TrimLeft(path.Base(file), "."), ".")
-	wanted := wordsOf(stem)
+	words := wordsOf(stem)
 
 	names, above := strings.Split(result, "/"), strings.Split(path.Dir(file), "/")
 	skip := 2
@@ -134,7 +134,10 @@ func isNamedAfter(result, file string) bool {
 		skip++
 	}
 	return slices.ContainsFunc(names[min(skip, len(names)-1):], func(name string) bool {
-		return strings.Contains(wordsOf(name), wanted) && strings.TrimSpace(wanted) != "" || stem != "" && name == stem
+		if strings.TrimSpace(words) == "" { // the stem has only signs
+			return stem != "" && strings.Contains(name, stem)
+		}
+		return strings.Contains(wordsOf(name), words)
 	})
 }
 

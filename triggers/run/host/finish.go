@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/triggers/internal/result"
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // A call can read a file after it has opened a result, so only its end shows who may read that
@@ -183,16 +184,9 @@ func (h *Host) ownerFor(out *output, file *result.Inode, limits []*result.Limit)
 // giveAccess gives an output the owner and the ACL of wanted. With closes, a file that users may
 // have open since before the call is replaced, because a descriptor survives a change of the ACL.
 func (h *Host) giveAccess(out *output, file, wanted *result.Inode, closes bool) error {
-	if closes && out.isFresh && !out.isNew && out.links == 1 && h.inoAt(out.name()) == out.ino {
-		ino, err := h.renew(out.name(), wanted, true)
-		if err == nil {
-			if source, ok := h.named.of[out.ino]; ok {
-				delete(h.named.of, out.ino)
-				h.named.of[ino] = source
-			}
-			out.ino, out.links = ino, 1
-		}
-		if !errors.Is(err, iofs.ErrPermission) { // it may change the file, but not its directory
+	if closes && out.isFresh && !out.isNew && out.links == 1 {
+		// The function may be allowed to change the file, but not its directory.
+		if err := h.replace(out, wanted); !errors.Is(err, iofs.ErrPermission) {
 			return err
 		}
 	}
@@ -206,6 +200,37 @@ func (h *Host) giveAccess(out *output, file, wanted *result.Inode, closes bool) 
 		return nil
 	}
 	return toScript(h.c.SetXattr(h.ctx, &h.cred, &fs.SetXattr{Ino: out.ino, Name: acl.Access, Value: wanted.ACL.Bytes()}))
+}
+
+// replace moves the content of an output into a new file with the access of like, and leaves the
+// former file empty and without a name.
+func (h *Host) replace(out *output, like *result.Inode) error {
+	name, err := h.endOfLinks(out.name())
+	if err != nil {
+		return err
+	}
+	old, a, err := h.OpenForProgram(name, wake.OpenRead|wake.OpenWrite, 0)
+	if err != nil {
+		return err
+	}
+	if fs.Ino(a.Ino) != out.ino { // the call has moved it by way of a symbolic link
+		return cmp.Or(old.Close(), iofs.ErrPermission)
+	}
+
+	ino, err := h.renew(name, like, old)
+	if err == nil {
+		err = h.Truncate(old, 0)
+	}
+	if err = errors.Join(err, old.Close()); err != nil {
+		return err
+	}
+
+	if source, ok := h.named.of[out.ino]; ok {
+		delete(h.named.of, out.ino)
+		h.named.of[ino] = source
+	}
+	out.ino, out.links, out.paths = ino, 1, []string{name}
+	return nil
 }
 
 // narrowedXattr marks a file that is closed only because of its content. The value is its ACL

@@ -27,7 +27,10 @@ type inputs struct {
 
 	eventInos map[string]fs.Ino // by path; empty unless the call is queued
 	program   *program          // the one that is running, or nil
-	states    []string          // the directories that the programs so far had as wake.Cmd.State
+	// anyProgram has what all programs so far have read, other than the files of events. The
+	// function may put their output into any result.
+	anyProgram program
+	states     []string // the directories that the programs so far had as wake.Cmd.State
 }
 
 // closedFiles has the inputs that not every user can read: one for each set of permissions.
@@ -183,6 +186,9 @@ func (in *inputs) add(o origin, name string, isEvent bool, reader *program) {
 	in.closed.add(o, name, isEvent)
 	if reader != nil {
 		reader.closed.add(o, name, isEvent)
+	}
+	if reader != nil && !isEvent {
+		in.anyProgram.closed.add(o, name, isEvent)
 	}
 }
 

@@ -29,12 +29,7 @@ func (h *Host) Rename(old, name string) error {
 }
 
 // RenameItself implements command.Host.
-func (h *Host) RenameItself(old, name string) error {
-	if err := h.guard(old, name); err != nil {
-		return err
-	}
-	return h.rename(old, name)
-}
+func (h *Host) RenameItself(old, name string) error { return h.guard(old, name, h.rename) }
 
 // MoveGuarded implements wake.Host.
 func (h *Host) MoveGuarded(old, name string) error {
@@ -44,31 +39,28 @@ func (h *Host) MoveGuarded(old, name string) error {
 // Link implements wake.Host. A function that has read two files, and puts a link to one in place of
 // the other, has found them equal. The readers of the other file then learn nothing new.
 func (h *Host) Link(old, name string) error {
-	isDuplicate := h.inputs.inodes[h.outputs.earlier[name]] && h.inputs.paths[old]
-	if !isDuplicate {
-		if err := h.guard(old, name); err != nil {
-			return h.explainUnguarded(old, name, err)
-		}
+	if h.inputs.inodes[h.outputs.earlier[name]] && h.inputs.paths[old] {
+		return h.link(old, name)
 	}
-	return h.link(old, name)
+	return h.explainUnguarded(old, name, h.guard(old, name, h.link))
 }
 
-// guard precedes a rename or a link. The function's state keeps no reader out, and neither does the
-// folder in which the call has written a file, since finish decides about that file.
-func (h *Host) guard(old, name string) error {
+// guard calls move, which is a rename or a link. The function's state keeps no reader out, and
+// neither does the folder in which the call has written a file, since finish decides about that file.
+func (h *Host) guard(old, name string, move func(old, name string) error) error {
 	isExempt := h.inWork(old) || h.inWork(name) || h.own.has(old) || h.inState(old) || h.publishes(name)
 	if isExempt || path.Dir(old) == path.Dir(name) {
-		return nil
+		return move(old, name)
 	}
 
 	a, err := h.paths.resolveFor(h.ctx, change, old, false)
 	if err != nil {
-		return nil // the rename or the link reports it
+		return toScript(err)
 	}
 	if out := h.outputs.byIno[a.Ino]; out != nil && out.isFresh && !out.isNamed {
-		return nil
+		return move(old, name)
 	}
-	return h.deriver().Guard(old, name)
+	return h.deriver().Guard(old, name, move)
 }
 
 func (h *Host) explainUnguarded(old, name string, err error) error {
@@ -101,15 +93,15 @@ func (h *Host) moveByCopy(old, name string) error {
 }
 
 // renew replaces the regular file at name with a new file, which has the permissions of like, and
-// its owner and group as far as the function may give them.
-func (h *Host) renew(name string, like *result.Inode, withContent bool) (ino fs.Ino, err error) {
-	temporary := path.Join(path.Dir(name), fmt.Sprintf(".wakefs-%d.tmp", like.Ino))
+// its owner and group as far as the function may give them. content may be nil.
+func (h *Host) renew(name string, like *result.Inode, content wake.HostFile) (ino fs.Ino, err error) {
+	temporary := targetOf(name, fmt.Sprintf(".wakefs-%d.tmp", like.Ino))
 	dst, made, err := h.OpenForProgram(temporary, wake.OpenWrite|wake.OpenCreate|wake.OpenExcl, 0o600)
 	if err != nil {
 		return 0, err
 	}
-	if withContent {
-		err = h.copyContent(dst, name)
+	if content != nil {
+		_, err = h.Share(dst, content, like.Size)
 	}
 	if err = errors.Join(err, dst.Close()); err == nil {
 		err = h.resemble(temporary, name, like)
@@ -125,15 +117,6 @@ func (h *Host) renew(name string, like *result.Inode, withContent bool) (ino fs.
 	out.hasMode, out.hasOwner = false, false // the function has chosen neither
 	out.isReadBack = true                    // nor has it made this file for one of its events
 	return out.ino, nil
-}
-
-func (h *Host) copyContent(dst wake.HostFile, name string) error {
-	src, a, err := h.OpenForProgram(name, wake.OpenRead, 0)
-	if err != nil {
-		return err
-	}
-	_, err = h.Share(dst, src, a.Size)
-	return errors.Join(err, src.Close())
 }
 
 // resemble gives a new file the details of the file at old, and the access of like.

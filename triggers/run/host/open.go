@@ -65,7 +65,7 @@ func (h *Host) openAs(o opening) (wake.HostFile, wake.Attr, error) {
 	mayBeOutdated := len(h.cache.dirs) > 0
 	found, err := h.open(o)
 	if err == errHasLinks {
-		if err := h.separate(o); err != nil {
+		if err := h.separate(name); err != nil {
 			return nil, wake.Attr{}, err
 		}
 		found, err = h.open(o)
@@ -127,36 +127,41 @@ func (h *Host) open(o opening) (found opened, err error) {
 // errHasLinks says that a file must be separated from its other names before it is emptied.
 var errHasLinks = errors.New("the file has other hard links")
 
-// separate puts an empty file in place of the one that o opens. Its other names keep the content.
-func (h *Host) separate(o opening) error {
-	a, err := h.Stat(o.name, false)
+// separate puts an empty file in place of the one at name. Its other names keep the content.
+func (h *Host) separate(name string) error {
+	name, err := h.endOfLinks(name)
 	if err != nil {
 		return err
 	}
-	if a.Mode.Type() == iofs.ModeSymlink {
-		target, err := h.Readlink(o.name)
-		if err != nil {
-			return err
-		}
-		return h.separate(o.at(target))
-	}
-
-	old, err := h.Inode(o.name)
+	old, err := h.Inode(name)
 	if err != nil {
 		return err
 	}
 	old.Mtime = h.clock()
-	_, err = h.renew(o.name, &old, false)
+	_, err = h.renew(name, &old, nil)
 	return err
 }
 
-// at returns the opening of the target of the symbolic link that o names.
-func (o opening) at(target string) opening {
-	if !strings.HasPrefix(target, "/") {
-		target = o.name[:strings.LastIndexByte(o.name, '/')+1] + target
+// endOfLinks returns a path of the file at name whose last element is no symbolic link. name must
+// have been resolved, so the links end.
+func (h *Host) endOfLinks(name string) (string, error) {
+	a, err := h.Stat(name, false)
+	if err != nil || a.Mode.Type() != iofs.ModeSymlink {
+		return name, err
 	}
-	o.name = target
-	return o
+	target, err := h.Readlink(name)
+	if err != nil {
+		return "", err
+	}
+	return h.endOfLinks(targetOf(name, target))
+}
+
+// targetOf returns the path to which a symbolic link leads.
+func targetOf(link, target string) string {
+	if strings.HasPrefix(target, "/") {
+		return target
+	}
+	return link[:strings.LastIndexByte(link, '/')+1] + target
 }
 
 func (h *Host) create(o opening) (found opened, err error) {
@@ -181,7 +186,8 @@ func (h *Host) create(o opening) (found opened, err error) {
 	}
 	// A dangling symbolic link: create its target.
 	if target, no := h.paths.danglingTarget(h.ctx, o.name); no == nil {
-		return h.open(o.at(target))
+		o.name = targetOf(o.name, target)
+		return h.open(o)
 	}
 	return found, err
 }

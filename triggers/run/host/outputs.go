@@ -131,6 +131,9 @@ func (h *Host) noteEmptied(name string, out *output) {
 func (h *Host) noteNamed(name string, from []string) {
 	if out := h.outputs.byIno[h.inoAt(name)]; out != nil {
 		out.isNamed, out.from = !h.publishes(name), slices.Clone(from)
+		if h.inputs.program == nil {
+			out.limitBy(&h.inputs.anyProgram)
+		}
 	}
 }
 
