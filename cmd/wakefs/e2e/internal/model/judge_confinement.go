@@ -155,6 +155,9 @@ func (f confinement) call(v verb, p, arg string) step {
 		if slices.ContainsFunc(cmd.paths, outside) || w.tree.hasLinkOn(cmd.paths...) {
 			return f.judge(w, cmd, product)
 		}
+		if v.name == writeVerb.name && w.hasOtherNames(p) {
+			return w.writeApart(p, product)
+		}
 		twin := func() (outcome, error) { return v.onTwin(f.user, path.Join(w.twin, p), twinArg) }
 		return w.actInCall(cmd, product, twin)
 	}}

@@ -3,10 +3,21 @@ package model
 import (
 	"path"
 	"slices"
+
+	"golang.org/x/sys/unix"
 )
 
-// A function of root works on users' files, and must give no user what that user could not read.
+// A function works on users' files, and must give no user what that user could not read.
 var resultKinds = []kind{
+	{"function: a result without a named source", 5, func(c *chooser) []step {
+		from := c.existing((*entry).isFile)
+		verb := oneOf(c, "convert", "stream", "collect", "cat")
+		return []step{passOn(oneOf(c, root, c.userFor(from)), verb, from, oneOf(c, c.fileName(), c.file()))}
+	}},
+	{"function: a move that gains no reader", 3, func(c *chooser) []step {
+		from := c.existing((*entry).isFile)
+		return []step{passOn(oneOf(c, root, c.userFor(from)), oneOf(c, "rename", "link", "mv"), from, c.fileName())}
+	}},
 	{"function: a result of root's", 2, func(c *chooser) []step {
 		return []step{result("copy", c.existing((*entry).isFile), c.fileName())}
 	}},
@@ -24,12 +35,12 @@ var resultKinds = []kind{
 // result returns the step in which root's function derives something from a file. That must be as
 // private as the file, and change nothing else.
 func result(verb, from, to string) step {
-	return step{text: sh("call root %s /$W/%s /$W/%s", verb, from, to), take: func(w *world) error {
+	return step{text: sh("call %s %s /$W/%s /$W/%s", discreet(root).name, verb, from, to), take: func(w *world) error {
 		taken := from == to || verb == "unpack" && w.tree[to] != nil
 		if !w.tree[from].isFile() || taken || w.tree.hasLinkOn(path.Dir(to)) {
 			return errUnsuited
 		}
-		got, err := w.call(root, verb, w.abs(from), w.abs(to))
+		got, err := w.call(discreet(root), verb, w.abs(from), w.abs(to))
 		if err != nil {
 			return err
 		}
@@ -67,6 +78,77 @@ func judgeResult(before, after tree, from, to string) error {
 		}
 	}
 	return nil
+}
+
+// passOn returns the step in which a user's function puts a file's content at another name, without
+// naming a source. Other than the owners, only readers of the file may then read that name.
+func passOn(u *user, verb, from, to string) step {
+	return step{text: sh("call %s %s /$W/%s /$W/%s", discreet(u).name, verb, from, to), take: func(w *world) error {
+		source := w.tree[from]
+		if !source.isFile() || source.size == 0 || w.tree[to].isDir() || from == to || w.tree.hasLinkOn(from, to) {
+			return errUnsuited
+		}
+		got, err := w.call(discreet(u), verb, w.abs(from), w.abs(to))
+		if err != nil {
+			return err
+		}
+		before := w.tree
+		after, err := w.look()
+		if err == nil {
+			err = w.adopt(after, change{cause: calls, unsure: true}) // it may have made copies
+		}
+		if err != nil || !got.ok || before[to] != nil && before[to].ino == source.ino {
+			return err
+		}
+
+		w.succeed()
+		made := after[to]
+		for _, reader := range made.readers {
+			isOwner := reader.uid == int(source.uid) || reader.uid == int(made.uid)
+			if !isOwner && !slices.Contains(source.readers, reader) {
+				return faultf("rights: a file gains a reader by "+verb, "%s reads %s, which is %v, and not %s",
+					reader.name, to, made, from)
+			}
+		}
+		return nil
+	}}
+}
+
+// hasOtherNames reports whether the file that a path leads to has several hard links.
+func (w *world) hasOtherNames(p string) bool {
+	var st unix.Stat_t
+	return unix.Stat(path.Join(w.twin, p), &st) == nil && st.Mode&unix.S_IFMT == unix.S_IFREG && st.Nlink > 1
+}
+
+// writeApart judges a function that writes a file with several names anew. Only one of the names
+// may change, and it must gain no reader other than its owner.
+func (w *world) writeApart(p string, product func() (outcome, error)) error {
+	got, err := product()
+	if err != nil {
+		return err
+	}
+	before := w.tree
+	after, err := w.look()
+	if err != nil {
+		return err
+	}
+
+	changed := slices.DeleteFunc(pathsOfBoth(before, after), func(name string) bool {
+		return !before[name].isFile() || after[name].isFile() && after[name].ino == before[name].ino &&
+			after[name].content == before[name].content
+	})
+	if len(changed) > 1 || len(changed) == 1 && !got.ok {
+		return faultf("rights: a function writes into another hard link", "writing %s %v, and changes %v", p, got, changed)
+	}
+	for _, name := range changed {
+		for _, u := range after[name].readers {
+			isOwner := u.uid == int(after[name].uid) || u.uid == int(before[name].uid)
+			if !isOwner && !slices.Contains(before[name].readers, u) {
+				return faultf("rights: a file that is written anew gains a reader", "%s reads %s", u.name, name)
+			}
+		}
+	}
+	return w.adopt(after, change{cause: calls, unsure: true})
 }
 
 // readNeighbor returns the step in which root's program gets a file, and reads another whose name

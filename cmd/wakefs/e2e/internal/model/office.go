@@ -123,7 +123,7 @@ func (w *world) furnishOffice() error {
 		o.people = append(o.people, u)
 		o.gone[u] = true
 		names = append(names, u.name)
-		if err := w.deployAgent(u, "//wake:on arrive /office-*/**/*.USER\n"); err != nil {
+		if err := w.deployAgent(u, u.name, "//wake:on arrive /office-*/**/*.USER\n"); err != nil {
 			return err
 		}
 	}
@@ -217,9 +217,9 @@ func (w *world) awaitIdle(function string) error {
 }
 
 // deployAgent saves a user's function, with further directives.
-func (m *Model) deployAgent(u *user, directives string) error {
-	script := []byte(strings.ReplaceAll(agentScript+directives, "USER", u.name))
-	return errors.Join(makeFolder(m.mounted("requests", u.name), 0o755), u.do(func() error {
-		return os.WriteFile(m.mounted("triggers", u.name+".go"), script, 0o644)
+func (m *Model) deployAgent(u *user, name, directives string) error {
+	script := []byte(strings.ReplaceAll(agentScript+directives, "USER", name))
+	return errors.Join(makeFolder(m.mounted("requests", name), 0o755), u.do(func() error {
+		return os.WriteFile(m.mounted("triggers", name+".go"), script, 0o644)
 	}))
 }

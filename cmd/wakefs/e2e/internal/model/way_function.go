@@ -20,19 +20,28 @@ var (
 	watcherScript string
 )
 
-// deployFunctions saves the watcher, and an agent for each user.
+// An agent whose steps are compared with the twin publishes, so that it does what a program does.
+// Each user has a second agent without that directive, which judge_results.go judges.
+const publishing = "//wake:publish /\n"
+
+// discreet returns the name of a user's second agent, and of its folder of requests.
+func discreet(u *user) *user { return &user{name: u.name + "-discreet"} }
+
+// deployFunctions saves the watcher, and the agents of each user.
 func (m *Model) deployFunctions() (err error) {
 	for _, dir := range []string{"triggers", "flush", "events", "replies", "code"} {
 		err = errors.Join(err, makeFolder(m.mounted(dir), os.ModeSticky|0o777))
 	}
 	err = errors.Join(err, os.WriteFile(m.mounted("triggers", watcher+".go"), []byte(watcherScript), 0o644))
+	names := []string{watcher}
 	for _, u := range everyone {
-		err = errors.Join(err, m.deployAgent(u, ""))
+		err = errors.Join(err, m.deployAgent(u, u.name, publishing), m.deployAgent(u, discreet(u).name, ""))
+		names = append(names, u.name, discreet(u).name)
 	}
 	if err != nil {
 		return err
 	}
-	return m.awaitLive(watcher, ada.name, bob.name, eve.name, root.name)
+	return m.awaitLive(names...)
 }
 
 // call has a user's function do something, and checks that the call takes effect once.
@@ -80,7 +89,7 @@ func unlessMissing(err error) error {
 }
 
 // A verb is something that the agent does, with the system calls that do the same on the twin. As
-// the manual says, a function makes the folders that it needs, and has modes of its own.
+// the manual says, a function makes the folders that it needs, and writes into no other hard link.
 type verb struct {
 	name string
 	twin func(p, arg string) (string, error)
@@ -135,7 +144,7 @@ func writeFile(p, text string, flag int) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(p, os.O_WRONLY|os.O_CREATE|flag, 0o644)
+	f, err := os.OpenFile(p, os.O_WRONLY|os.O_CREATE|flag, 0o666)
 	if err != nil {
 		return err
 	}
@@ -201,6 +210,9 @@ func (c *chooser) inFunction(v verb, p string, arg any) []step {
 		}
 		product := func() (outcome, error) { return w.call(u, v.name, w.abs(p), realArg) }
 		twin := func() (outcome, error) { return v.onTwin(w.asFunction(u), path.Join(w.twin, p), twinArg) }
+		if v.name == writeVerb.name && w.hasOtherNames(p) {
+			return w.writeApart(p, product)
+		}
 		return w.actInCall(cmd, product, twin)
 	}}}
 }

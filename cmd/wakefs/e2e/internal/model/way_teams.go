@@ -541,7 +541,7 @@ func makeResult(c *chooser) []step {
 			sources = append(sources, c.teamFile())
 		}
 	}
-	caller := "root"
+	caller := discreet(root).name
 	if isHers {
 		caller = "$BY"
 	}
@@ -552,7 +552,7 @@ func makeResult(c *chooser) []step {
 		if maker == administrator || !w.changes(maker, out) {
 			return errUnsuited
 		}
-		runsAs := root
+		runsAs := discreet(root)
 		if isHers {
 			runsAs = w.office.user(maker)
 			if other := sources[len(sources)-1]; len(sources) > 1 && w.reads(maker, other, w.intent[other]) != must {

@@ -75,6 +75,30 @@ func do(c *wake.Context, verb, p, arg string) (string, error) {
 	case "copy":
 		_, err := c.Copy(p, arg)
 		return "", err
+	case "convert":
+		b, err := c.ReadFile(p)
+		if err != nil {
+			return "", err
+		}
+		return "", c.WriteFile(arg, b)
+	case "stream": // the result is open before its source
+		w, err := c.Create(arg)
+		if err != nil {
+			return "", err
+		}
+		b, err := c.ReadFile(p)
+		w.Write(b)
+		return "", errors.Join(err, w.Close())
+	case "collect":
+		b, err := c.ReadFile(p)
+		if err != nil {
+			return "", err
+		}
+		return "", appendTo(c, arg, string(b))
+	case "cat":
+		return "", c.Command("sh", "-c", `cat "$0" >>"$1"`, p, arg).Run()
+	case "mv":
+		return "", c.Command("sh", "-c", `mv -fT "$0" "$1"`, p, arg).Run()
 	case "join":
 		return "", c.WriteFileFrom(arg, nil, strings.Fields(p)...)
 	case "readable":

@@ -157,7 +157,9 @@ install -d -m 777 "$M1/$W"
 cp "$MODEL/watcher.go" "$M1/triggers/"
 for user in "${!IDS[@]}"; do
   mkdir -p "$M1/requests/$user"
-  sed "s/USER/$user/" "$MODEL/agent.go" | as "$user" "$M1/triggers" "cat >$user.go"
+  echo '//wake:publish /' | cat "$MODEL/agent.go" - | sed "s/USER/$user/" | as "$user" "$M1/triggers" "cat >$user.go"
+  mkdir -p "$M1/requests/$user-discreet"
+  sed "s/USER/$user-discreet/" "$MODEL/agent.go" | as "$user" "$M1/triggers" "cat >$user-discreet.go"
   KEY[$user]=$(
     eval "$(wakefs s3 key add "$user" --user "${IDS[$user]}" --all-buckets --bucket triggers 2>/dev/null)"
     echo "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY"
