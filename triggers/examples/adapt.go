@@ -50,6 +50,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return err
 	}
 	c.Log("got", e.Name)
-	return c.WriteFileFrom(e.Path+".length", []byte(fmt.Sprintln(len(data))), e.Path)
+	return c.WriteFile(e.Path+".length", []byte(fmt.Sprintln(len(data))))
 }
 `

@@ -13,7 +13,7 @@ const (
 	useParam     = "use a variable with a directive //wake:param, or c.Secret with //wake:secret NAME"
 	useContext   = "use the methods of wake.Context"
 	useTemp      = "use c.Create with a path in c.TempDir(), the call's work folder"
-	useWriteFile = "use c.WriteFileFrom(path, data, e.Path) for a result, or c.WriteFile(path, data)"
+	useWriteFile = "use c.WriteFile(path, data)"
 	useYAML      = `use "` + yamlPath + `"`
 )
 
@@ -54,7 +54,7 @@ var replacements = map[string][]struct{ names, advice string }{
 		{"ReadFile", "use c.ReadFile"},
 		{"WriteFile", useWriteFile},
 		{"Open", "use c.Open"},
-		{"Create", "use c.CreateFrom or c.Create"},
+		{"Create", "use c.Create"},
 		{"OpenFile O_RDONLY O_WRONLY O_RDWR O_APPEND O_CREATE O_EXCL O_SYNC O_TRUNC", "use c.Append, c.Create or c.Open"},
 		{"File", "use wake.File to read, and wake.Writer to write"},
 		{"CreateTemp MkdirTemp TempDir", useTemp},

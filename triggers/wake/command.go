@@ -91,7 +91,8 @@ type Cmd struct {
 	Paths []string
 	// From lists source files. If it is set, each file that the program writes gets its owner and
 	// permissions from them, as with [Context.WriteFileFrom]. A file that it extends, or reads and
-	// then replaces, is also its own source. The program may move or remove the sources.
+	// then replaces, is also its own source. The program may move or remove the sources. With or
+	// without From, its files are closed to users who cannot read another file that it has read.
 	From []string
 	// Results is a folder that the program sees whole, and that need not exist: it is created with
 	// its first file.

@@ -3,7 +3,7 @@
 //
 // A script is a Go file, or a folder of them, with directives and a handler:
 //
-//	//wake:on ready /inbox/**/*.csv
+//	//wake:on ready /inbox/*.csv
 //	//wake:budget cpu=2s wall=10s memory=64MiB
 //	package main
 //
@@ -14,7 +14,7 @@
 //		if err != nil {
 //			return err
 //		}
-//		return c.WriteFileFrom("/outbox/"+e.Name+".txt", data, e.Path)
+//		return c.WriteFile("/outbox/"+e.Name+".txt", data)
 //	}
 //
 // To handle many events in one invocation, add a directive such as //wake:batch 100 5s and define
@@ -117,6 +117,7 @@
 //     encoding/json;
 //   - fmt.Scan, time.AfterFunc, context.AfterFunc, slog.SetDefault, and ParseFiles and ParseGlob of
 //     templates;
+//   - maphash.ComparableHasher, and the options in encoding/json that serve encoding/json/v2;
 //   - in encoding/gob, a type that contains an interface which the script declares.
 //
 // These things behave differently:

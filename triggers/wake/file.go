@@ -281,16 +281,15 @@ type Writer struct {
 
 var _ io.WriteCloser = (*Writer)(nil)
 
-// Create opens a file for writing and truncates it. A missing file is created with mode 0644, and
-// missing parent directories with mode 0755. The caller must close the Writer. For data derived
-// from other files, use [Context.CreateFrom], which keeps private data private.
+// Create opens a file for writing and truncates it. See [Context.WriteFile] for the permissions that
+// the file gets. The caller must close the Writer.
 func (c *Context) Create(name string) (*Writer, error) {
 	w, _, err := c.openWriter("create", name, OpenWrite|OpenCreate|OpenTrunc)
 	return w, err
 }
 
-// Append opens a file for writing at its end. A missing file is created as by Create. The caller
-// must close the Writer.
+// Append opens a file for writing at its end. A missing file is created, and any file loses
+// readers, as with [Context.WriteFile]. The caller must close the Writer.
 func (c *Context) Append(name string) (*Writer, error) {
 	w, a, err := c.openWriter("append", name, OpenWrite|OpenCreate)
 	if err == nil {

@@ -6,11 +6,13 @@ import (
 	"path"
 )
 
-// WriteFileFrom is like WriteFile, for a result that is derived from the source files in from. The
-// result is for its owner and for those who can read all sources, and for nobody else. The sources
+// WriteFileFrom is like WriteFile, for a result that is derived from just the source files in from,
+// whatever else the function has read. The result is for its owner and for those who can read all
+// sources, and all that the call's programs have read beside the files of its events. The sources
 // must exist. All helpers that take a source, such as Copy and Thumbnail, follow the same rules:
 //   - The result gets the read and write permissions that all sources grant, as an ACL where the
-//     mode cannot express them. A default ACL of its directory adds no reader.
+//     mode cannot express them. A default ACL of its directory adds no reader, but lets readers
+//     write.
 //   - The directories above a source restrict the result too, unless they also contain the result.
 //     A source with mode 0644 in a directory with mode 0700 gives a result with mode 0600.
 //   - An ACL cannot say "members of both groups". Users who reach a source only through two

@@ -20,8 +20,8 @@ const WorkDir = "/.wakefs-work"
 //	pages, err := c.Glob(dir + "/page-*.png")
 //
 // A file that is kept gets its owner and permissions from the sources with which it was written, as
-// described at [Context.WriteFileFrom]. Without any, the files of the call's events are its
-// sources.
+// described at [Context.WriteFileFrom]. Without any, its sources are the files of the call's
+// events, and all that the call has read.
 //
 // The folder counts as memory or, with //wake:budget scratch, as scratch space. Its files have no
 // extended attributes, and its symbolic links must be relative and without "..". For a program it

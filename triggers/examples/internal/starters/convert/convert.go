@@ -22,5 +22,5 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 	// The result keeps the file's subfolder, and is as private as the file.
 	result := path.Join("/outbox", strings.TrimPrefix(e.Path, "/inbox"))
-	return c.WriteFileFrom(result, []byte(strings.ToUpper(text)), e.Path)
+	return c.WriteFile(result, []byte(strings.ToUpper(text)))
 }

@@ -15,7 +15,7 @@ import (
 // Handle runs the program, which sees only the files that its arguments name.
 func Handle(c *wake.Context, e wake.Event) error {
 	// The result keeps the file's subfolder, and is as private as the file.
-	result, err := c.CreateFrom(path.Join("/outbox", strings.TrimPrefix(e.Path, "/inbox")+".gz"), e.Path)
+	result, err := c.Create(path.Join("/outbox", strings.TrimPrefix(e.Path, "/inbox")+".gz"))
 	if err != nil {
 		return err
 	}

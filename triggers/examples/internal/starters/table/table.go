@@ -1,4 +1,4 @@
-// Appends a row to a table for each file that arrives. Whoever may read the table sees the names.
+// Appends a row to a table for each file that arrives. The table is as private as all these files.
 //
 //wake:on ready /inbox/**
 package table
