@@ -8,8 +8,8 @@
 //     records it again),
 //   - generated programs with every operator and conversion on every basic type, and with
 //     expressions in every context,
-//   - the programs in Go's own test directory that import only what scripts may, if that directory
-//     is installed,
+//   - the programs in Go's own test directory that import only what scripts may, if Go or Debian's
+//     golang-src has that directory,
 //   - programs from package random: fifty per test run, or any number with make fuzz-scripts.
 //
 // A failing program is run again without each optimization, to name the pass that is at fault.

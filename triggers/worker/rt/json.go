@@ -305,7 +305,7 @@ func (p *Program) encodeStruct(b *bytes.Buffer, t *typeInfo, x reflect.Value) er
 	return nil
 }
 
-// encodeRest writes the members in x, which is a jsonField.rest. first means that none precede them.
+// encodeRest writes the members in x, a jsonField.rest. first means that no member precedes them.
 func (p *Program) encodeRest(b *bytes.Buffer, t *typeInfo, x reflect.Value, first bool) error {
 	if held := reflect.Indirect(x); !held.IsValid() || held.Len() == 0 {
 		return nil
