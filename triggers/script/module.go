@@ -101,9 +101,13 @@ var platform = build.Context{
 	ReleaseTags: releaseTags(),
 }
 
-// releaseTags returns go1.1 and its successors, up to goVersion.
+// lastReleaseTag does not follow goVersion. A stored version has only the files that the tags
+// selected, so a later tag would drop its files with !go1.27, and nothing would replace them.
+const lastReleaseTag = "go1.26"
+
+// releaseTags returns go1.1 and its successors, up to lastReleaseTag.
 func releaseTags() (tags []string) {
-	for !slices.Contains(tags, goVersion) {
+	for !slices.Contains(tags, lastReleaseTag) {
 		tags = append(tags, fmt.Sprint("go1.", len(tags)+1))
 	}
 	return tags

@@ -64,3 +64,25 @@ func TestReleasedUselessRules(t *testing.T) {
 		t.Errorf("a rule for renames out of /triggers was rejected: %v", err)
 	}
 }
+
+// TestReleasedBuildConstraints loads a function as release 0.10.0 stored it: without the library's
+// file for Go 1.27, like those of golang.org/x/text.
+func TestReleasedBuildConstraints(t *testing.T) {
+	stored := Pack("s", map[string]string{
+		"go.mod": "module example.com/s\n\ngo 1.26.0\n",
+		"s.go": `//wake:on arrive /**
+package s
+
+import (
+	"example.org/dep"
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+func Handle(*wake.Context, wake.Event) error { return dep.F() }
+`,
+		"vendor/example.org/dep/old.go": "//go:build !go1.27\n\npackage dep\n\nfunc F() error { return nil }\n",
+	})
+	if _, err := Load("s", stored); err != nil {
+		t.Error(err)
+	}
+}
