@@ -101,6 +101,9 @@ func (i *Invocation) Append(b []byte) []byte {
 		if a := &i.Announced; hasTail {
 			b = AppendBool(b, i.AddedUp)
 			b = AppendBool(AppendUint(AppendUint(AppendUint(b, a.Content), a.Overwritten), a.Tx), a.Whole)
+			if a.Indexed || a.Destroyed {
+				b = AppendBool(AppendBool(b, a.Indexed), a.Destroyed)
+			}
 		}
 		return b
 	})
@@ -124,7 +127,7 @@ func (i *Invocation) Decode(d *Decoder) {
 		i.Follows, i.Deleted = Ino(r.Uint()), r.Bool()
 	}
 	i.AddedUp = r.Bool()
-	i.Announced = Announced{Version(r.Uint()), Version(r.Uint()), TxNum(r.Uint()), r.Bool()}
+	i.Announced = Announced{Version(r.Uint()), Version(r.Uint()), TxNum(r.Uint()), r.Bool(), r.Bool(), r.Bool()}
 	d.join(&r)
 }
 

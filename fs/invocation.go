@@ -58,6 +58,11 @@ type Announced struct {
 	Overwritten Version // the last write that had destroyed bytes of an earlier version, or 0
 	Tx          TxNum   // the Tx that queued the arrival, or 0 without history
 	Whole       bool    // the file was closed, not empty and not unfinished
+
+	// Indexed says that an index leads from the file to the invocation, so that Destroyed is set if
+	// the file loses its last name to another file, or after it was overwritten. The file itself may be
+	// gone by the time of the drop.
+	Indexed, Destroyed bool
 }
 
 // A Stage says what kind of failure an invocation had last. The values are stored, and appear in

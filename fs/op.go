@@ -443,6 +443,9 @@ type Ack struct {
 	// AddsUp says that the call has used the network, appended to a file, or read and rewritten one.
 	// Its file then gets no second call for the same content; see Repetition.
 	AddsUp bool
+	// Certain says that a false AddsUp can be trusted. A program hides that it looked for the table
+	// which it then created.
+	Certain bool
 }
 
 // Sources is a list that is sorted by Result. An Ack points to it in order to stay comparable.

@@ -441,7 +441,7 @@ func (o *Ack) append(b []byte) []byte {
 	b = AppendUint(b, o.ID)
 	b = AppendUint(b, o.Attempt)
 	b = o.Report.Append(b)
-	hasTail := o.Step != 0 || o.Again || o.HalfWritten || o.AddsUp
+	hasTail := o.Step != 0 || o.Again || o.HalfWritten || o.AddsUp || o.Certain
 	if o.Version != "" || o.NoUndo || o.Sources != nil || hasTail {
 		b = AppendBool(AppendBytes(b, o.Version), o.NoUndo)
 	}
@@ -458,11 +458,11 @@ func (o *Ack) append(b []byte) []byte {
 	if hasTail {
 		b = AppendBool(AppendUint(b, o.Step), o.Again)
 	}
-	if o.HalfWritten || o.AddsUp {
+	if o.HalfWritten || o.AddsUp || o.Certain {
 		b = AppendBool(b, o.HalfWritten)
 	}
-	if o.AddsUp {
-		b = AppendBool(b, o.AddsUp)
+	if o.AddsUp || o.Certain {
+		b = AppendBool(AppendBool(b, o.AddsUp), o.Certain)
 	}
 	return b
 }
@@ -484,7 +484,8 @@ func (o *Ack) decode(d *Decoder) {
 		return
 	}
 
-	o.Step, o.Again, o.HalfWritten, o.AddsUp = d.Uint(), d.Bool(), d.Bool(), d.Bool()
+	o.Step, o.Again, o.HalfWritten = d.Uint(), d.Bool(), d.Bool()
+	o.AddsUp, o.Certain = d.Bool(), d.Bool()
 	if len(*o.Sources) == 0 {
 		o.Sources = nil
 	}

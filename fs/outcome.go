@@ -1,5 +1,7 @@
 package fs
 
+import "fmt"
+
 // When an arrival ends for good and its file still exists, the same Tx records how. These records,
 // the queue and the rules together say what has become of each file; see
 // meta/internal/state/outcome.go.
@@ -111,6 +113,11 @@ type Repetition struct {
 	Call InvocationID
 	// Used is the path of a part that such a call has used, while another part of the pair is new.
 	Used string
+}
+
+// Text says for the log why an arrival with Call is dropped.
+func (r Repetition) Text() string {
+	return fmt.Sprintf("the file is skipped, since invocation %d has handled this content", r.Call)
 }
 
 // RejectionsToAlarm is how many files a function must reject in a row before that needs a person.

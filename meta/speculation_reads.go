@@ -224,8 +224,8 @@ func (s *speculation) Invocation(ctx context.Context, id fs.InvocationID) (fs.In
 }
 
 // Repetition implements fs.Invocations.
-func (s *speculation) Repetition(ctx context.Context, trigger string, id fs.InvocationID) (fs.Repetition, error) {
-	return s.svc.Repetition(ctx, trigger, id)
+func (s *speculation) Repetition(ctx context.Context, trigger string, id fs.InvocationID, addsUp bool) (fs.Repetition, error) {
+	return s.svc.Repetition(ctx, trigger, id, addsUp)
 }
 
 // ReportStatus is not supported in a speculation.

@@ -285,8 +285,8 @@ func (m *fakeMeta) DeadLetters(_ context.Context, t string, after fs.InvocationI
 	return ret[[]fs.Invocation](m.asked(t, after, limit), 0), nil
 }
 
-func (m *fakeMeta) Repetition(_ context.Context, t string, id fs.InvocationID) (fs.Repetition, error) {
-	return ret[fs.Repetition](m.asked(t, id), 0), nil
+func (m *fakeMeta) Repetition(_ context.Context, t string, id fs.InvocationID, addsUp bool) (fs.Repetition, error) {
+	return ret[fs.Repetition](m.asked(t, id, addsUp), 0), nil
 }
 
 func (m *fakeMeta) Invocation(_ context.Context, id fs.InvocationID) (fs.Invocation, error) {

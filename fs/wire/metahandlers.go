@@ -337,11 +337,11 @@ func serveInvocation(ctx context.Context, m fs.Meta, r *request) error {
 }
 
 func serveRepetition(ctx context.Context, m fs.Meta, r *request) error {
-	trigger, id := r.d.String(), fs.InvocationID(r.d.Uint())
+	trigger, id, addsUp := r.d.String(), fs.InvocationID(r.d.Uint()), r.d.Bool()
 	if err := r.malformed(); err != nil {
 		return err
 	}
-	rep, err := m.Repetition(ctx, trigger, id)
+	rep, err := m.Repetition(ctx, trigger, id, addsUp)
 	r.out = fs.AppendBytes(fs.AppendUint(r.out, rep.Call), rep.Used)
 	return err
 }

@@ -269,10 +269,10 @@ func (s *metaSession) Invocation(ctx context.Context, id fs.InvocationID) (i fs.
 }
 
 // Repetition implements fs.Meta.
-func (s *metaSession) Repetition(ctx context.Context, trigger string, id fs.InvocationID) (fs.Repetition, error) {
+func (s *metaSession) Repetition(ctx context.Context, trigger string, id fs.InvocationID, addsUp bool) (fs.Repetition, error) {
 	cl := s.newCall("repetition", mRepetition)
 	defer cl.free()
-	cl.req = fs.AppendUint(fs.AppendBytes(cl.req, trigger), id)
+	cl.req = fs.AppendBool(fs.AppendUint(fs.AppendBytes(cl.req, trigger), id), addsUp)
 	if err := s.call(ctx, cl); err != nil {
 		return fs.Repetition{}, err
 	}

@@ -162,7 +162,7 @@ func (d *Dispatcher) RunNext(ctx context.Context, t *fs.Trigger, arrival fs.Even
 	// person's run.
 	waits := false
 	for _, id := range own {
-		rep, err := d.o.Meta.Repetition(ctx, t.Name, id)
+		rep, err := d.o.Meta.Repetition(ctx, t.Name, id, false)
 		if err != nil {
 			return false, err
 		}

@@ -147,6 +147,7 @@ func (a *attempt) store(ctx context.Context) {
 	v := h.Redactor()
 	e.Effects, e.Wrote, e.Again = effects(a.tx), h.Wrote(v.Redact), f.asksAgain
 	e.Rejected = a.live.rejections.list(a.prog.Spec)
+	e.Output = appendLines(e.Output, v.Redact(h.Remark()))
 	a.notePostponed()
 	for i := range e.Effects {
 		e.Effects[i] = v.Redact(e.Effects[i])
@@ -158,7 +159,14 @@ func (a *attempt) commit(ctx context.Context) CallEnd {
 	h, f := a.host, &a.facts
 	a.tx.Time = a.runner.o.Clock()
 	if a.pass != nil {
-		a.acknowledge()
+		addsUp := h.AddsUp()
+		if addsUp && !f.usedNetwork {
+			if dropped, err := a.dropRepetitions(ctx); dropped || err != nil {
+				f.lostErr, f.commitErr = err, fs.Errorf("commit", fs.KindConflict, "", "another call has handled its file")
+				return classify(f)
+			}
+		}
+		a.acknowledge(addsUp || f.usedNetwork)
 	}
 	f.lostErr = h.Seal(ctx, a.tx)
 	if f.lostErr != nil {
@@ -179,19 +187,19 @@ func (a *attempt) commit(ctx context.Context) CallEnd {
 }
 
 // acknowledge adds an fs.Ack for each event of the call to its Tx.
-func (a *attempt) acknowledge() {
+func (a *attempt) acknowledge(addsUp bool) {
 	tx, e, spec := a.tx, a.entry, a.prog.Spec
 	if a.call[0].Event.Step > 0 { // its input must not change, whether it has read that or not
 		tx.Pre = append(tx.Pre, a.pass.Judged...)
 	}
 
-	reasons, addsUp := reasonsOf(e), a.facts.usedNetwork
+	reasons := reasonsOf(e)
 	for i := range a.call {
 		inv := &a.call[i]
 		op := &fs.Ack{ID: inv.ID, Attempt: inv.Attempt, Version: spec.Version, NoUndo: spec.NoHistory}
 		op.Step, op.Again = inv.Event.Step, e.Again || e.Postponed.Has(inv.ID)
 		op.HalfWritten = slices.Contains(a.pass.HalfWritten, inv.ID)
-		op.AddsUp = addsUp
+		op.AddsUp, op.Certain = addsUp, len(spec.Run) == 0 && spec.Image == nil
 		if i == 0 {
 			op.Report = ReportOf(e) // covers the whole call
 			op.Sources = a.host.Sources()

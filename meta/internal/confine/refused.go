@@ -44,7 +44,7 @@ func (refused) Invocation(context.Context, fs.InvocationID) (fs.Invocation, erro
 	return fs.Invocation{}, errRefused
 }
 
-func (refused) Repetition(context.Context, string, fs.InvocationID) (fs.Repetition, error) {
+func (refused) Repetition(context.Context, string, fs.InvocationID, bool) (fs.Repetition, error) {
 	return fs.Repetition{}, errRefused
 }
 

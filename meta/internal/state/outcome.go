@@ -66,6 +66,7 @@ const (
 	markHalfWritten                    // see fs.Ack.HalfWritten
 	markSuperseded                     // a later file at the path that it has left has had its turn
 	markAddsUp                         // see fs.Ack.AddsUp
+	markCertain                        // see fs.Ack.Certain
 	markSkippedAgain                   // the file has arrived again since, and got no call (outcome_once.go)
 )
 
@@ -282,12 +283,11 @@ func (q *txQueue) amend(trigger string, n *inode, p string, change func(*outcome
 	return nil
 }
 
-// putBeside stores an entry of a side ledger, in place of the one with the same link. n is nil for
-// an inode that only history has.
-func (q *txQueue) putBeside(ino fs.Ino, n *inode, o outcome) error {
-	list, err := getOutcomes(q.v, ino)
+// putBeside stores an entry of a side ledger, in place of the one with the same link.
+func (q *txQueue) putBeside(n *inode, o outcome) error {
+	list, err := getOutcomes(q.v, n.Ino)
 	list = slices.DeleteFunc(list, func(x outcome) bool { return x.ledger == o.ledger && x.link == o.link })
-	if err == nil && n != nil && len(list) >= pruneFrom {
+	if err == nil && len(list) >= pruneFrom {
 		list, err = q.prune(list, n)
 	}
 	if err != nil {
@@ -298,7 +298,7 @@ func (q *txQueue) putBeside(ino fs.Ino, n *inode, o outcome) error {
 		oldest := slices.IndexFunc(list, func(x outcome) bool { return x.ledger == o.ledger })
 		list = slices.Delete(list, oldest, oldest+1)
 	}
-	q.putOutcomes(ino, append(list, o))
+	q.putOutcomes(n.Ino, append(list, o))
 	return nil
 }
 

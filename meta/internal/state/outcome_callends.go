@@ -153,6 +153,9 @@ func (t *txn) outcomeOfCall(op *fs.Ack, inv *fs.Invocation, n *inode, reason str
 	if op.HalfWritten {
 		o.marks |= markHalfWritten
 	}
+	if op.Certain {
+		o.marks |= markCertain
+	}
 	if op.Step == 0 && t.wroteNothing() {
 		o.marks |= markWroteNothing
 	}
@@ -170,15 +173,38 @@ func (t *txn) inputOf(inv *fs.Invocation, s *stats) (*inode, error) {
 	if err != nil || !known || atPath == inv.Event.Ino || t.hasTouched(own) {
 		return own, err
 	}
-	if err := t.queue.recordDrop(fs.SkipOutOfReach, inv, s); err != nil || atPath == 0 {
+
+	other, err := t.queue.fileOf(&fs.Event{Ino: atPath})
+	if err != nil {
 		return nil, err
 	}
-
-	other, err := t.inode(atPath)
-	if err != nil || !t.hasTouched(other) || other.Mode&fs.ModeType != inv.Event.Mode&fs.ModeType {
-		return nil, unlessNotFound(err)
+	if !t.hasTouched(other) || other.Mode&fs.ModeType != inv.Event.Mode&fs.ModeType {
+		other = nil
 	}
-	return other, nil
+
+	// The call has acted on its event alone, or on an earlier view. That must not happen twice either.
+	w := t.m.triggers.named(inv.Trigger)
+	if w != nil && (w.once || inv.AddedUp) && own != nil && other == nil {
+		if isGone, err := t.hasFoundGone(inv.Event.Path); !isGone || err != nil {
+			return own, err
+		}
+	}
+	return other, t.queue.recordDrop(fs.SkipOutOfReach, inv, s)
+}
+
+// hasFoundGone reports whether the call has looked up a path, and has found a name of it missing.
+func (t *txn) hasFoundGone(p string) (bool, error) {
+	names := strings.Split(p, "/")
+	for _, pre := range t.tx.Pre {
+		if pre.Kind != fs.PreEntry || pre.Child != 0 || !slices.Contains(names, pre.Name) {
+			continue
+		}
+		folder, err := Path(t.v.Base(), pre.Ino)
+		if unlessNotFound(err) != nil || (err == nil && Within(p, below(folder, pre.Name))) {
+			return true, err
+		}
+	}
+	return false, nil
 }
 
 // successorOf returns what a call has made of its input, which may be nil, and its path, or "" if

@@ -19,7 +19,7 @@ import (
 //	its bytes were overwritten, or another file took its place  lost
 //	it has no name left that the rules select                   lost
 //	it was appended to, or renamed within the rules             a later arrival stands for it
-//	it was deleted                                              that was meant
+//	it was deleted, with its own bytes                          that was meant
 //
 // A lost version becomes a dead letter with fs.StageLost if the function consumes its files. Its
 // calls show that. Until the first call of a version has, the loss waits in a note, unless the
@@ -44,8 +44,14 @@ func undecidedNote(trigger string, id fs.InvocationID) string {
 	return fs.HandledNote(trigger, fmt.Sprintf("lost/%016x", uint64(id)))
 }
 
+// isConverter reports whether the calls of a function's live version have shown that it loses
+// nothing.
+func (s *stats) isConverter(w *subscriber) bool {
+	return s.habit.version == briefVersion(w.version) && !s.habit.consumes
+}
+
 // announce sets the version that a new invocation of n stands for.
-func (ev *txEvents) announce(inv *fs.Invocation, n *inode) error {
+func (ev *txEvents) announce(w *subscriber, s *stats, inv *fs.Invocation, n *inode) error {
 	if inv.Event.Type != fs.EventArrive || !ev.revised() {
 		return nil
 	}
@@ -53,17 +59,45 @@ func (ev *txEvents) announce(inv *fs.Invocation, n *inode) error {
 	a := &inv.Announced
 	*a = fs.Announced{Content: max(1, n.DataVersion), Overwritten: n.Overwritten, Tx: ev.num}
 	a.Whole = n.IsDir() || (n.Size > 0 && n.Arrived == n.DataVersion)
-	if !a.Whole || n.Xattrs == 0 {
+	if a.Whole && n.Xattrs > 0 {
+		mark, _, err := ev.v.Get(keyName(nil, tagXattr, n.Ino, fs.UnfinishedXattr))
+		if err != nil {
+			return storage(err)
+		}
+		_, isUnfinished := fs.WhyUnfinished(&n.Attr, mark)
+		a.Whole = !isUnfinished
+	}
+
+	hasReady := slices.ContainsFunc(w.on, func(p pattern) bool { return p.types&fs.EventReady != 0 })
+	a.Indexed = a.Whole && n.IsRegular() && hasReady && !s.isConverter(w)
+	return nil
+}
+
+// noteDestroyed sets fs.Announced.Destroyed for the arrivals of a file that has just lost a name.
+func (t *txn) noteDestroyed(n *inode, isReplaced bool) error {
+	mayBeLost := n.Nlink == 0 && n.Arrived != 0 && (isReplaced || n.Overwritten != 0)
+	if !mayBeLost || !t.events.wants(fs.EventReady) || t.replay {
 		return nil
 	}
 
-	mark, _, err := ev.v.Get(keyName(nil, tagXattr, n.Ino, fs.UnfinishedXattr))
-	if err != nil {
-		return storage(err)
+	return t.editAnnounced(n.Ino, func(inv *fs.Invocation) bool {
+		w, a := t.m.triggers.named(inv.Trigger), &inv.Announced
+		a.Destroyed = w != nil && (n.Overwritten > a.Overwritten || (isReplaced && !t.events.isOwn(w)))
+		return a.Destroyed
+	})
+}
+
+// editAnnounced stores each waiting arrival that the index has for a file, if edit reports a change.
+func (t *txn) editAnnounced(file fs.Ino, edit func(*fs.Invocation) (changed bool)) error {
+	ids, err := t.queue.followersOf(file)
+	for i := 0; i < len(ids) && err == nil; i++ {
+		var inv fs.Invocation
+		key := key1(nil, tagInvocation, ids[i])
+		if _, err = load(t.v, key, inv.Decode); inv.Announced.Indexed && edit(&inv) {
+			t.v.Set(key, inv.Append(nil))
+		}
 	}
-	_, isUnfinished := fs.WhyUnfinished(&n.Attr, mark)
-	a.Whole = !isUnfinished
-	return nil
+	return err
 }
 
 // hasVersionOf reports whether n, the file of an arrival, still has a name and all bytes of the
@@ -88,8 +122,7 @@ func (t *txn) noteLoss(op *fs.Requeue, id fs.InvocationID) error {
 		return err
 	}
 
-	isKnown := s.habit.version == briefVersion(w.version)
-	if (isKnown && !s.habit.consumes) || !w.wantsReady(e) {
+	if s.isConverter(w) || !w.wantsReady(e) {
 		return nil
 	}
 	inv.Error, err = t.describeLoss(w, s, &inv, op.Successor)
@@ -98,6 +131,7 @@ func (t *txn) noteLoss(op *fs.Requeue, id fs.InvocationID) error {
 	}
 
 	inv.Attempt, inv.RetryAt, inv.Dead, inv.StoredStage = 0, 0, true, fs.StageLost
+	inv.Announced.Indexed = false
 	if s.habit.consumes || (op.MayConsume && !w.followsNames(e.Path)) {
 		return t.addLostLetter(s, &inv)
 	}
@@ -132,6 +166,7 @@ func (t *txn) describeLoss(w *subscriber, s *stats, inv *fs.Invocation, successo
 		return t.describeMove(w, n)
 	case inv.Event.IsFolderArrival():
 		return "", nil
+	case inv.Announced.Destroyed:
 	case n == nil || n.Nlink == 0:
 		if replaced, err := t.wasReplaced(s, inv, successor); !replaced || err != nil {
 			return "", err
@@ -262,23 +297,26 @@ func (t *txn) addLostLetter(s *stats, letter *fs.Invocation) error {
 // accountFor notes with the file of an arrival that its version needs no further letter. The other
 // arrivals of those bytes, such as one for each append, then add none. letter may be 0.
 func (t *txn) accountFor(s *stats, inv *fs.Invocation, letter fs.InvocationID) error {
-	ino := inv.Event.Ino
 	n, err := t.queue.fileOf(&inv.Event)
 	if err != nil {
 		return err
 	}
 
-	o := outcome{ledger: s.id.losses(), verdict: verdictOpen, call: letter, overwritten: inv.Announced.Overwritten}
-	if n != nil {
-		o.covers = n.Version
-		return t.queue.putBeside(ino, n, o)
+	if n == nil || n.Nlink == 0 { // its records may end before the other arrivals
+		return t.withdrawAnnouncements(inv)
 	}
+	return t.queue.putBeside(n, outcome{
+		ledger: s.id.losses(), verdict: verdictOpen, call: letter, covers: n.Version, overwritten: inv.Announced.Overwritten,
+	})
+}
 
-	if kept, err := hasImages(t.v, ino); !kept || err != nil {
-		return err
-	}
-	o.covers = math.MaxUint64
-	return t.queue.putBeside(ino, nil, o)
+// withdrawAnnouncements lets no other waiting arrival stand for the bytes of a lost version.
+func (t *txn) withdrawAnnouncements(lost *fs.Invocation) error {
+	return t.editAnnounced(lost.Event.Ino, func(inv *fs.Invocation) bool {
+		isSame := inv.Trigger == lost.Trigger && inv.Announced.Overwritten == lost.Announced.Overwritten
+		inv.Announced.Whole = inv.Announced.Whole && !isSame
+		return isSame
+	})
 }
 
 // recordOwnMove notes that a call has itself taken another of its function's files out of the rules,
@@ -297,7 +335,7 @@ func (ev *txEvents) recordOwnMove(w *subscriber, e *event) error {
 	}
 
 	o := outcome{ledger: s.id.losses(), verdict: verdictOpen, covers: e.n.Version, overwritten: e.n.Overwritten}
-	return ev.queue.putBeside(e.n.Ino, e.n, o)
+	return ev.queue.putBeside(e.n, o)
 }
 
 // endLoss drops the letter of a file that was moved away, has returned, and has now had its call.

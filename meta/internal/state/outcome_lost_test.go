@@ -77,6 +77,16 @@ func TestWhichVersionsAreLost(t *testing.T) {
 			c.do(c.removeOp("/in/d/a"))
 			c.send("/in/d/a", "tuesday")
 		}, "monday"},
+		"overwritten, and the later version is deleted": {func(c *clerk) {
+			c.send("/in/d/a", "tuesday")
+			c.do(c.removeOp("/in/d/a"))
+			c.reapAll()
+		}, "monday"},
+		"moved away and replaced there": {func(c *clerk) {
+			c.move("/in/d/a", "/out/a")
+			c.replace("/out/a", "tuesday")
+			c.reapAll()
+		}, "monday"},
 		"changed in place":         {func(c *clerk) { c.do(inlineCommit(c.resolve("/in/d/a"), 0, "sun")) }, "nowhere"},
 		"extended and overwritten": {func(c *clerk) { c.extend("/in/d/a", "!"); c.send("/in/d/a", "tuesday") }, "monday!"},
 		"moved away":               {func(c *clerk) { c.move("/in/d/a", "/out/a") }, "monday"},

@@ -35,6 +35,17 @@ func (l outcomes) once(w *subscriber, id ledgerID, n *inode) *outcome {
 	return &l[at]
 }
 
+// markAddsUp gives that mark to the entries of a ledger that may lack it wrongly, because a further
+// call has shown such effects. The first call of a program may only create its table, and release
+// 0.10.0 made no marks. A call that wrote nothing may have left the file for its next name.
+func (l outcomes) markAddsUp(id ledgerID) {
+	for i := range l {
+		if l[i].ledger == id && l[i].marks&(markCertain|markWroteNothing) == 0 {
+			l[i].marks |= markAddsUp
+		}
+	}
+}
+
 // An arrival is what the rule needs to know of an event that is queued, or about to be.
 type arrival struct {
 	id      fs.InvocationID
@@ -125,11 +136,15 @@ func (q *txQueue) recordRepetition(inv *fs.Invocation, s *stats) error {
 	}
 
 	list, err := getOutcomes(q.v, n.Ino)
+	if !w.once {
+		list.markAddsUp(s.id)
+	}
 	last := list.once(w, s.id, n)
 	if err != nil || last == nil {
 		return err
 	}
 
+	s.hasOnce = true
 	err = q.recordSkipped(w, n, inv.Event.Path, last)
 	return orElse(err, q.noteSent(s, inv.Event.Path, sent{event: inv.ID, ino: n.Ino, end: *last}))
 }
@@ -159,9 +174,9 @@ func mayBeRepetition(inv *fs.Invocation) bool {
 }
 
 // RepetitionOf implements fs.Invocations.Repetition.
-func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID) (rep fs.Repetition, err error) {
+func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID, addsUp bool) (rep fs.Repetition, err error) {
 	var s stats
-	if _, err := load(r, keyString(nil, tagStats, trigger), s.decode); err != nil || !s.hasOnce {
+	if _, err := load(r, keyString(nil, tagStats, trigger), s.decode); err != nil || !(s.hasOnce || addsUp) {
 		return rep, wrapErr("repetition", trigger, err)
 	}
 	var inv fs.Invocation
@@ -185,6 +200,9 @@ func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID) (rep fs.Repet
 		return rep, wrapErr("repetition", trigger, err)
 	}
 
+	if addsUp && !hasMates && n.IsRegular() { // the parts of a unit would have no records
+		list.markAddsUp(s.id)
+	}
 	rep, err = new(subscriberOf(&tr)).repetition(r, s.id, &inv, n, list)
 	return rep, wrapErr("repetition", trigger, err)
 }

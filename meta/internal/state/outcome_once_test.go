@@ -91,7 +91,7 @@ func (c *clerk) work() {
 		}
 		_, atPath, err := entryAt(c.v, inv.Event.Path)
 		c.must(err)
-		rep, err := RepetitionOf(c.v, "f", inv.ID)
+		rep, err := RepetitionOf(c.v, "f", inv.ID, false)
 		c.must(err)
 
 		switch {
@@ -201,6 +201,50 @@ func TestRepetitionIsRefusedAtItsCommit(t *testing.T) {
 	c.wantStates("f", "/in/a:done(handled) /in/b:done")
 }
 
+func TestFileThatIsRenamedDuringItsCall(t *testing.T) {
+	for _, foundItGone := range []bool{false, true} {
+		c := newClerk(t, readyBelowIn(0))
+		c.send("/in/a", "monday")
+		running := c.waiting()[0]
+		c.move("/in/a", "/in/b")
+
+		call, want := c.callTx(&running), ""
+		if foundItGone {
+			call.Pre, want = []fs.Pre{{Kind: fs.PreEntry, Ino: c.resolve("/in"), Name: "a"}}, "/in/b"
+		}
+		_, err := c.apply(call)
+		c.must(err)
+		c.wantCalls(want)
+	}
+}
+
+func TestWhichEarlierCallsRefuseOneThatAddsUp(t *testing.T) {
+	for name, first := range map[string]struct{ certain, writes, refuses bool }{
+		"a program has written a file": {writes: true, refuses: true},
+		"a program has left the file":  {},
+		"a script has made a preview":  {certain: true, writes: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newClerk(t, readyBelowIn(0))
+			c.send("/in/draft", "monday")
+			var ops []fs.Op
+			if first.writes {
+				ops = c.newFile(c.resolve("/out"), "result")
+			}
+			call := c.tx(append(ops, &fs.Ack{ID: c.waiting()[0].ID, Certain: first.certain})...)
+			call.Chain = []string{"f"}
+			_, err := c.apply(call)
+			c.must(err)
+
+			c.move("/in/draft", "/in/final")
+			rep, err := RepetitionOf(c.v, "f", c.waiting()[0].ID, true)
+			if err != nil || (rep.Call != 0) != first.refuses {
+				t.Errorf("%+v, %v", rep, err)
+			}
+		})
+	}
+}
+
 func TestOtherNameOfARemovedFileIsNotBooked(t *testing.T) {
 	c := newClerk(t, readyBelowIn(0))
 	c.removes = true
@@ -272,6 +316,19 @@ func TestPairThatIsSentAgain(t *testing.T) {
 		c.restore("/in/e/b.csv")
 		c.wantCalls("")
 		c.wantStates("f", "/in/e/b.csv:done(handled)")
+	})
+	t.Run("the mate arrives again during the call", func(t *testing.T) {
+		c := pairs(t)
+		c.send("/in/b.xml", "monday")
+		c.send("/in/b.csv", "monday")
+		running := c.waiting()[0]
+		c.send("/in/b.xml", "tuesday")
+		_, err := c.apply(c.callTx(&running))
+		c.must(err)
+
+		c.wantCalls("waits:/in/b.csv")
+		c.send("/in/b.csv", "tuesday")
+		c.wantCalls("/in/b.csv")
 	})
 	t.Run("another head shares the mate", func(t *testing.T) {
 		c := pairs(t)

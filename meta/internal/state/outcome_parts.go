@@ -14,9 +14,6 @@ import (
 //	all parts are used                           a repetition, which gets no call
 //	of a head and its mates, only some are used  a mixed pair, which waits for the others
 //	anything else                                new, or a folder with a late file, which runs
-//
-// A part that has arrived during the call counts as used. Had the call read that part, or looked
-// for it, the call would have conflicted.
 
 // maxParts bounds the entries of folders that are read for one unit. A larger unit is not known to
 // be a repetition.
@@ -146,8 +143,8 @@ func (t *txn) recordParts(w *subscriber, s *stats, inv *fs.Invocation) error {
 
 	for _, p := range list {
 		n, err := t.inode(p.ino)
-		if err == nil {
-			err = t.queue.putBeside(n.Ino, n, outcome{
+		if err == nil && t.hasUsed(inv, n) {
+			err = t.queue.putBeside(n, outcome{
 				ledger: s.id.parts(), call: inv.ID, covers: n.DataVersion, link: headName(inv.Event.Path), marks: markAddsUp,
 			})
 		}
@@ -156,6 +153,13 @@ func (t *txn) recordParts(w *subscriber, s *stats, inv *fs.Invocation) error {
 		}
 	}
 	return nil
+}
+
+// hasUsed reports whether a call has had the present content of a part. One that has changed since
+// the arrival belongs to the next delivery, unless the call has read that content.
+func (t *txn) hasUsed(inv *fs.Invocation, part *inode) bool {
+	since := inv.Announced.Tx
+	return since == 0 || part.Edited <= since || t.hasTouched(part)
 }
 
 // isInFolderOfUnit reports whether a path lies below a folder that belongs to the unit of an event.

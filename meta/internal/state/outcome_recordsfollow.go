@@ -95,7 +95,7 @@ func (t *txn) inheritSuccesses(op *fs.Clone, src, dst *inode) error {
 			if o.ledger == s.id {
 				err = t.queue.amend(w.name, dst, "/", func(to *outcome) { *to = o })
 			} else {
-				err = t.queue.putBeside(dst.Ino, dst, o)
+				err = t.queue.putBeside(dst, o)
 			}
 			if err != nil {
 				return err

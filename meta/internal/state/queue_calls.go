@@ -83,6 +83,7 @@ func (t *txn) ack(op *fs.Ack) error {
 func (t *txn) advance(inv *fs.Invocation) error {
 	next := fs.Invocation{ID: inv.ID, Trigger: inv.Trigger, Event: inv.Event, Follows: inv.Follows, Deleted: inv.Deleted}
 	next.AddedUp = inv.AddedUp
+	t.queue.unindexAnnounced(inv)
 	next.Event.Step++
 	next.Event.Input = fs.Content{}
 

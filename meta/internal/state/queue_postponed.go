@@ -21,6 +21,8 @@ import (
 //
 // Nothing else changes the invocation. Release 0.9.0 dropped both fields and left the index entry,
 // so a gap in the record reads as "not deleted".
+//
+// The index also has the arrivals whose versions may get lost (outcome_lost.go).
 
 // maxFollowers limits how many invocations one unlink or replacement changes, the newest first.
 const maxFollowers = 2000
@@ -33,11 +35,21 @@ func (q *txQueue) indexFollower(inv *fs.Invocation) {
 	if inv.Follows != 0 && q.revised() {
 		q.v.Set(keyFollower(inv.Follows, inv.ID), nil)
 	}
+	if inv.Announced.Indexed {
+		q.v.Set(keyFollower(inv.Event.Ino, inv.ID), nil)
+	}
 }
 
 func (q *txQueue) unindexFollower(inv *fs.Invocation) {
 	if inv.Follows != 0 && q.revised() {
 		q.v.Delete(keyFollower(inv.Follows, inv.ID))
+	}
+	q.unindexAnnounced(inv)
+}
+
+func (q *txQueue) unindexAnnounced(inv *fs.Invocation) {
+	if inv.Announced.Indexed {
+		q.v.Delete(keyFollower(inv.Event.Ino, inv.ID))
 	}
 }
 
@@ -55,6 +67,10 @@ func (t *txn) beginToFollow(inv *fs.Invocation, n *inode) {
 // noteLostName updates the followers of a file that has just lost a name. successor is the file
 // that takes the name, or nil for an unlink.
 func (t *txn) noteLostName(dir *inode, name string, n, successor *inode) error {
+	if err := t.noteDestroyed(n, successor != nil); err != nil {
+		return err
+	}
+
 	mayHaveFollowers := slices.ContainsFunc(t.m.triggers.list, func(w subscriber) bool { return w.batches })
 	if !mayHaveFollowers || n.Nlink > 0 || !n.IsRegular() || t.replay {
 		return nil

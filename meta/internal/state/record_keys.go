@@ -38,7 +38,7 @@ const (
 	tagSettling   = 'z' // trigger, 0, ino or path → invocation; the debounce index
 	tagOutcome    = 'O' // ino → outcomes
 	tagSent       = 'E' // ledger, 0, hash of a path → sent; ledger, 1, slot → that hash
-	tagFollower   = 'j' // ino, invocation → nothing; index of postponed arrivals
+	tagFollower   = 'j' // ino, invocation → nothing; index of postponed and announced arrivals
 
 	// These exist only after history has been started.
 	tagBorn     = 'X' // ino, name → TxNum of an xattr, whose value has no room for it

@@ -170,12 +170,12 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 
 // judgeHandled applies the rules for effects that must happen once. The commit checks them again.
 func (j *Judge) judgeHandled(ctx context.Context, v *Verdict) error {
-	rep, err := j.Meta.Repetition(ctx, v.Inv.Trigger, v.Inv.ID)
+	rep, err := j.Meta.Repetition(ctx, v.Inv.Trigger, v.Inv.ID, false)
 	switch {
 	case err != nil:
 		return err
 	case rep.Call != 0:
-		v.set(DropEvent, fmt.Sprintf("the file is skipped, since invocation %d has handled this content", rep.Call))
+		v.set(DropEvent, rep.Text())
 		v.Skip, v.Overtaken = fs.SkipHandled, true // a handled file may have replaced the event's own
 	case rep.Used != "":
 		v.Action = ParkEvent

@@ -104,8 +104,8 @@ func (r *reconnecting) Invocation(ctx context.Context, id fs.InvocationID) (fs.I
 }
 
 // Repetition implements fs.Meta.
-func (r *reconnecting) Repetition(ctx context.Context, trigger string, id fs.InvocationID) (fs.Repetition, error) {
-	return retry(ctx, r, func(s fs.Meta) (fs.Repetition, error) { return s.Repetition(ctx, trigger, id) })
+func (r *reconnecting) Repetition(ctx context.Context, trigger string, id fs.InvocationID, addsUp bool) (fs.Repetition, error) {
+	return retry(ctx, r, func(s fs.Meta) (fs.Repetition, error) { return s.Repetition(ctx, trigger, id, addsUp) })
 }
 
 // ReportStatus implements fs.Meta.
