@@ -425,7 +425,24 @@ func (t *txn) decideLosses(w *subscriber, s *stats) error {
 		}
 		if isLost && err == nil {
 			err = t.addLostLetter(s, &letters[i])
+		} else if err == nil {
+			err = t.forgetLoss(s, letters[i].Event.Ino)
 		}
+	}
+	return err
+}
+
+// forgetLoss takes back accountFor for a note that gets no letter. The version may get lost again.
+func (t *txn) forgetLoss(s *stats, ino fs.Ino) error {
+	list, err := getOutcomes(t.v, ino)
+	before := len(list)
+	list = slices.DeleteFunc(list, func(o outcome) bool { return o.ledger == s.id.losses() && o.call == 0 })
+	switch {
+	case err != nil || len(list) == before:
+	case len(list) == 0:
+		t.v.Delete(key1(nil, tagOutcome, ino))
+	default:
+		t.putOutcomes(ino, list)
 	}
 	return err
 }

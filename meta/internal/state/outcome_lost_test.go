@@ -176,6 +176,23 @@ func TestDeclarationCountsBeforeTheFirstCall(t *testing.T) {
 	c.wantLost("monday")
 }
 
+func TestVersionThatReturnsBeforeTheFirstCallMayGetLostAgain(t *testing.T) {
+	c := newClerk(t, readyBelowIn(0))
+	c.send("/in/a", "monday")
+	c.move("/in/a", "/out/a")
+	c.wantCalls("")
+
+	c.send("/in/first", "sunday")
+	c.move("/out/a", "/in/a")
+	_, err := c.apply(c.callTx(&c.waiting()[0]))
+	c.must(err)
+	c.wantLost("")
+
+	c.send("/in/a", "tuesday")
+	c.work()
+	c.wantLost("monday")
+}
+
 func TestHowTheAlarmOfALostVersionEnds(t *testing.T) {
 	c := newClerk(t, readyBelowIn(0))
 	for _, name := range []string{"a", "b", "c"} {
