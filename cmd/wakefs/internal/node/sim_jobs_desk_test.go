@@ -49,8 +49,9 @@ func (l *letter) kind() string {
 	return strings.Split(l.content, "-")[0]
 }
 
-// receipt names the file in which a function notes each of its successes with a letter.
-func receipt(role, content, name string) string { return "/desk/" + role + "/" + content + "-" + name }
+// receipt names the file in which a function notes each of its successes with a letter. The file is
+// in the function's state, so the call has no effects that add up, and each link gets its own call.
+func receipt(role, content, name string) string { return "/state/" + role + "/" + content + "-" + name }
 
 type desk struct {
 	*workshop
@@ -65,7 +66,7 @@ var deskRoles = []string{"clerk", "viewer"}
 
 func (w *workshop) prepareDesk(rng *rand.Rand) *desk {
 	d := &desk{workshop: w, rng: split(rng), events: make(map[string]string)}
-	for _, dir := range []string{"in", "failed", "done", "shelf", "pardons", "clerk", "viewer"} {
+	for _, dir := range []string{"in", "failed", "done", "shelf", "pardons"} {
 		d.mkdir("/desk/" + dir)
 	}
 

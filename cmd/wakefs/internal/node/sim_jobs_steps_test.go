@@ -54,14 +54,26 @@ func importInSteps(rng *rand.Rand, c *wake.Context, e wake.Event) error {
 }
 
 // judgeSteps wants each import to have one content, and a dead letter if it is not complete. The
-// last content of each file is imported once, also after a retry of those letters.
+// last content of each file is imported once, also after a retry of those letters. A content that
+// was overwritten before its first step has a letter too, and no import.
 func (w *workshop) judgeSteps(o operator) {
 	var interrupted []string
 	retry := admin.RequeueRequest{Trigger: w.nameOf("steps")}
+	drop := admin.RequeueRequest{Trigger: retry.Trigger, Drop: true}
 	for _, letter := range w.deadLetters(o.rng) {
-		if letter.Trigger == retry.Trigger {
-			interrupted = append(interrupted, fmt.Sprint("/imports/", path.Base(letter.Event.Path), "-", letter.Event.Time))
+		name := fmt.Sprint("/imports/", path.Base(letter.Event.Path), "-", letter.Event.Time)
+		switch {
+		case letter.Trigger != retry.Trigger:
+		case !letter.Lost():
+			interrupted = append(interrupted, name)
+		case slices.Contains(w.filesIn("/imports"), name):
+			w.fatalf("%s exists, but its letter says: %s", name, letter.Error)
+		default:
+			drop.IDs = append(drop.IDs, letter.ID)
 		}
+	}
+	if len(drop.IDs) > 0 {
+		ask[any](o, string(admin.Requeue), drop)
 	}
 	w.logf("the interrupted steps are retried: %q", interrupted)
 	ask[any](o, string(admin.Requeue), retry)

@@ -17,7 +17,7 @@ import (
 )
 
 // A shipment is a pair or a folder that is delivered several times, slowly and in any order. Its
-// function appends a line to /results/NAME for each call. Each file in such a line must be whole,
+// function appends a line to a file of results for each call. Each file in such a line must be whole,
 // and the last line must be that of the last delivery.
 type shipment struct {
 	name     string
@@ -115,7 +115,16 @@ func report(rng *rand.Rand, c *wake.Context, e wake.Event) error {
 		}
 	}
 
-	return addLine(c, "/results/"+name, string(line))
+	return addLine(c, resultsPath(c.Trigger(), name), string(line))
+}
+
+// resultsPath returns where a function notes its calls for a shipment. "pairs" stands for a
+// converter, which runs again for each part, so its notes are in its state and do not add up.
+func resultsPath(function, shipment string) string {
+	if roleOf(function) == "pairs" {
+		return "/state/" + function + "/" + shipment
+	}
+	return "/results/" + shipment
 }
 
 // send delivers all files of a shipment.
@@ -303,7 +312,7 @@ func (w *workshop) sendToTaker(rng *rand.Rand) {
 
 func (w *workshop) resultsOf(rng *rand.Rand, s *shipment) (lines []string) {
 	w.onAnyMachine(rng, func(p *process) {
-		text, err := readFile(p.ctx, p.files, "/results/"+s.name)
+		text, err := readFile(p.ctx, p.files, resultsPath(w.nameOf(s.function), s.name))
 		if fs.KindOf(err) != fs.KindNotFound {
 			w.must("reading the results of "+s.head, err)
 		}
