@@ -46,7 +46,8 @@ func HandleBatch(c *wake.Context, events []wake.Event) (err error) {
 
 	for _, name := range []string{"a", "b"} {
 		for suffix, want := range map[string]string{
-			".renamed": "/in/" + name, ".worked": "/in/" + name, ".inherited": "/in/" + name, ".other": "/template", ".plain": "",
+			".renamed": "/in/" + name, ".worked": "/in/" + name, ".inherited": "/in/" + name, ".other": "/template",
+			".plain": "/in/" + name, // it is named after just that file of the batch
 		} {
 			if by := jsonOf[[]admin.FileVersion](n, "log", "/out/"+name+suffix)[0].MadeBy; by == nil || by.Input != want {
 				t.Errorf("%s was made by %+v, want it for %q", name+suffix, by, want)

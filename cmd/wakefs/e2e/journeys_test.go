@@ -22,7 +22,7 @@ var journeys = []string{
 	"TestWaitingJourney", "TestWhoseRightsAFunctionHas", "TestWatch", "TestHelperPackages",
 	"TestInstallSetAndUpgrade", "TestCheckAndApply", "TestScriptAsInATerminal", "TestCompiledJourney",
 	"TestNeedsJourney", "TestUnitsJourney", "TestNightlyJob", "TestWorkInSteps", "TestRollbackStopsCalls",
-	"TestHabitsOfScripts", "TestFilesJourney", "TestImageJourney",
+	"TestHabitsOfScripts", "TestFilesJourney", "TestImageJourney", "TestResultsGainNoReader", "TestTwoFilesOneResult",
 	// history and quotas
 	"TestSnapshots", "TestSnapshotsByMkdir", "TestTrash", "TestUndoOfFaultyFunction", "TestUndoAndQuotaOnFollower",
 	// disks and machines
