@@ -163,7 +163,7 @@ func TestRunOver(t *testing.T) {
 		}
 	}
 	n.write("old/0/no.csv", "x")
-	n.deploy("upper", strings.ReplaceAll(upperScript, "/outbox/", "/out/"))
+	n.deploy("upper", "//wake:overwrite /out\n"+strings.ReplaceAll(upperScript, "/outbox/", "/out/"))
 	n.ok("function", "disable", "upper")
 	dry := n.ok("function", "run", "upper", "--over", "/old/**/*.txt", "--dry-run")
 	if !strings.Contains(dry, "/old/0/0.txt\n") || strings.Contains(dry, "no.csv") ||

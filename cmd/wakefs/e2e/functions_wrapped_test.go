@@ -112,7 +112,8 @@ func TestScriptThatPrintsItsResult(t *testing.T) {
 	n.prints("grep -r '' outbox; ls outbox", "outbox/sub/a.log.txt:ERROR\nsub\n")
 }
 
-// pages passes a file through the work folder, and has a program extend a table of all files.
+// pages passes a file through the work folder, and has a program extend a table of all files. That
+// program has read the table, so its other result is as private as the table.
 const pages = `//wake:on arrive /in/*/*
 //wake:allow run sh
 package main
@@ -125,11 +126,12 @@ import (
 
 func Handle(c *wake.Context, e wake.Event) error {
 	work := c.TempDir()
-	cmd := c.Command("sh", "-ec", "cat $1 >>$2; cat $1 $3 >$3.new || true; mv $3.new $3; cp $1 $4; rm $1", "sh",
-		e.Path, "/out/appended", "/out/rewritten", "/out/"+e.Name+".direct")
-	cmd.From = []string{e.Path}
-	return errors.Join(c.Command("sh", "-c", "cat $1 >$2", "sh", e.Path, work+"/page").Run(), cmd.Run(),
-		c.Rename(work+"/page", "/out/"+e.Name+".page"))
+	direct := c.Command("sh", "-c", "cp $1 $2", "sh", e.Path, "/out/"+e.Name+".direct")
+	tables := c.Command("sh", "-ec", "cat $1 >>$2; cat $1 $3 >$3.new || true; mv $3.new $3; cp $1 $4; rm $1", "sh",
+		e.Path, "/out/appended", "/out/rewritten", "/out/"+e.Name+".beside")
+	direct.From, tables.From = []string{e.Path}, []string{e.Path}
+	return errors.Join(c.Command("sh", "-c", "cat $1 >$2", "sh", e.Path, work+"/page").Run(),
+		c.Rename(work+"/page", "/out/"+e.Name+".page"), direct.Run(), tables.Run())
 }
 `
 
@@ -152,7 +154,8 @@ func TestProgramsKeepPrivateFilesPrivate(t *testing.T) {
 	if got, want := readable(2002), "public.direct public.page"; got != want {
 		t.Errorf("another user reads %q, want %q\n%s", got, want, n.ok("function", "logs"))
 	}
-	if got, want := readable(2001), "appended private.direct private.page public.direct public.page rewritten"; got != want {
+	const all = "appended private.beside private.direct private.page public.beside public.direct public.page rewritten"
+	if got, want := readable(2001), all; got != want {
 		t.Errorf("the owner reads %q, want %q", got, want)
 	}
 }

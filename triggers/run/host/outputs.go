@@ -131,8 +131,8 @@ func (h *Host) noteEmptied(name string, out *output) {
 func (h *Host) noteNamed(name string, from []string) {
 	if out := h.outputs.byIno[h.inoAt(name)]; out != nil {
 		out.isNamed, out.from = !h.publishes(name), slices.Clone(from)
-		if h.inputs.program == nil {
-			out.limitBy(&h.inputs.anyProgram)
+		if soFar := h.inputs.anyProgram; h.inputs.program == nil && len(soFar.closed.origins) > 0 {
+			out.limitBy(&soFar) // a later program counts only if the file is open while it runs
 		}
 	}
 }
