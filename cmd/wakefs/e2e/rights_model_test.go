@@ -223,7 +223,9 @@ func (c userCall) on(root string) (string, error) {
 	return "", os.Chown(p, number, number)
 }
 
+// callsScript publishes, so that its files have the permissions that a program would give them.
 const callsScript = `//wake:on arrive /calls/*
+//wake:publish /
 package main
 
 import (
@@ -350,12 +352,32 @@ func (m *rightsModel) callsInFunction() {
 				continue
 			}
 			m.succeeded["function"]++
+			if c[0] == "write" {
+				if err := separate(m.local + c[1]); err != nil {
+					m.t.Errorf("%s has replaced a file with other names; on the disk: %v", c, err)
+				}
+			}
 			if want, err := c.on(m.local); got != want || err != nil {
 				m.t.Errorf("%s: %q in a function; %q, %v on the disk", c, got, want, err)
 			}
 		}
 	})
 	m.sameTrees()
+}
+
+// separate replaces a file that has other hard links, as a function does before it writes the file.
+func separate(name string) error {
+	name, err := filepath.EvalSymlinks(name)
+	var st unix.Stat_t
+	if err != nil || unix.Stat(name, &st) != nil || st.Nlink < 2 {
+		return nil // the write shows any error
+	}
+
+	old, err := os.OpenFile(name, os.O_WRONLY, 0) // it must be allowed to write the file too
+	if err != nil {
+		return err
+	}
+	return errors.Join(old.Close(), os.Remove(name), os.WriteFile(name, nil, 0), unix.Chmod(name, st.Mode&0o777))
 }
 
 // An inodeState is what a user must not change of another's file.

@@ -252,11 +252,11 @@ func (n *Inode) AdmitsAll() bool {
 // SetList replaces the ACL, and with it the permission bits.
 func (n *Inode) SetList(list acl.List) { n.ACL, n.Mode = list, n.Mode&^0o777|list.Mode() }
 
-// ListInGroup returns an ACL that admits the same readers and writers to a file of another owner and
-// group.
-func (n *Inode) ListInGroup(uid, gid uint32) acl.List {
-	audience := n.ACL.Audience(&n.Attr)
-	return audience.List(uid, gid, false)
+// ListFor returns the ACL for a copy of another owner and group, which admits no further user.
+func (n *Inode) ListFor(uid, gid uint32) acl.List {
+	open := fs.Attr{UID: uid, GID: gid, Mode: n.Mode&0o700 | 0o077}
+	noAccount := func(uint32) (fs.Cred, bool) { return fs.Cred{}, false }
+	return acl.FromMode(open.Mode).Limit(&open, n.ACL, &n.Attr, noAccount)
 }
 
 // List returns the ACL, or the one that the permission bits stand for.

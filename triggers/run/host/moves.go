@@ -130,13 +130,18 @@ func (h *Host) resemble(name, old string, like *result.Inode) error {
 	if h.cred.UID == 0 {
 		change.UID = &like.UID
 	}
-	list := like.List()
-	if err := h.SetAttr(name, change); errors.Is(err, iofs.ErrPermission) {
-		list = like.ListInGroup(h.cred.UID, h.cred.GID)
-	} else if err != nil {
+	if err := h.SetAttr(name, change); err != nil && !errors.Is(err, iofs.ErrPermission) {
 		return err
 	}
-	return h.SetACL(name, list)
+
+	made, err := h.Inode(name)
+	if err != nil {
+		return err
+	}
+	if made.UID == like.UID && made.GID == like.GID {
+		return h.SetACL(name, like.List())
+	}
+	return h.SetACL(name, like.ListFor(made.UID, made.GID))
 }
 
 // copyDetails gives a copy the extended attributes of users, and the times in a.
