@@ -101,8 +101,8 @@ func (i *Invocation) Append(b []byte) []byte {
 		if a := &i.Announced; hasTail {
 			b = AppendBool(b, i.AddedUp)
 			b = AppendBool(AppendUint(AppendUint(AppendUint(b, a.Content), a.Overwritten), a.Tx), a.Whole)
-			if a.Indexed || a.Destroyed {
-				b = AppendBool(AppendBool(b, a.Indexed), a.Destroyed)
+			if a.Indexed || a.Destroyed || a.Mates != "" {
+				b = AppendBytes(AppendBool(AppendBool(b, a.Indexed), a.Destroyed), a.Mates)
 			}
 		}
 		return b
@@ -127,7 +127,7 @@ func (i *Invocation) Decode(d *Decoder) {
 		i.Follows, i.Deleted = Ino(r.Uint()), r.Bool()
 	}
 	i.AddedUp = r.Bool()
-	i.Announced = Announced{Version(r.Uint()), Version(r.Uint()), TxNum(r.Uint()), r.Bool(), r.Bool(), r.Bool()}
+	i.Announced = Announced{Version(r.Uint()), Version(r.Uint()), TxNum(r.Uint()), r.Bool(), r.Bool(), r.Bool(), r.String()}
 	d.join(&r)
 }
 

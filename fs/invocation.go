@@ -63,6 +63,9 @@ type Announced struct {
 	// the file loses its last name to another file, or after it was overwritten. The file itself may be
 	// gone by the time of the drop.
 	Indexed, Destroyed bool
+
+	// Mates has the versions of the file's whole mates, in an encoding of the metadata's own.
+	Mates string
 }
 
 // A Stage says what kind of failure an invocation had last. The values are stored, and appear in

@@ -159,7 +159,7 @@ type Invocations interface {
 	Invocation(ctx context.Context, id InvocationID) (Invocation, error)
 	// Repetition judges a trigger's waiting invocation by the records of its files. The result is
 	// zero for one that is not waiting. addsUp says that its call has run, and has effects that add up;
-	// an earlier call for a single file then counts too, if it wrote files and lacked Ack.Certain.
+	// an earlier call then counts too, if it wrote files and lacked Ack.Certain.
 	Repetition(ctx context.Context, trigger string, id InvocationID, addsUp bool) (Repetition, error)
 }
 

@@ -219,9 +219,16 @@ func (a *attempt) propose(ctx context.Context) error {
 
 	// Accepted is enough: the event stays queued until the commit, and a crash keeps both the
 	// changes and the Ack, or neither.
-	_, err := meta.Propose(ctx, a.tx, fs.Accepted)
+	tx := a.tx
+	_, err := meta.Propose(ctx, tx, fs.Accepted)
+	if a.facts.usedNetwork && fs.KindOf(err) == fs.KindConflict {
+		tx = cmp.Or(a.runner.overRenames(ctx, a.prog.Spec, a.call, tx), tx)
+		if tx != a.tx && !a.runner.conflicts(ctx, tx.Pre, nil) {
+			_, err = meta.Propose(ctx, tx, fs.Accepted)
+		}
+	}
 	for i := 0; long && i < maxRebases && fs.KindOf(err) == fs.KindConflict; i++ {
-		next := a.host.Rebase(ctx, meta, a.tx)
+		next := a.host.Rebase(ctx, meta, tx)
 		if next == nil {
 			break
 		}

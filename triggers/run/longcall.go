@@ -35,6 +35,7 @@ type LiveHost struct {
 	failure   string          // see FailureOf
 	line      tail.Line
 	networked atomic.Bool
+	hasSent   atomic.Bool                 // it has waited for the network
 	hostMu    atomic.Pointer[sync.Locker] // nil until the Pool shares the host
 
 	checkProgram func(file string) error
@@ -105,6 +106,7 @@ var errOvertaken = errors.New("it was stopped early, because something that it h
 func (r *Runner) follow(ctx context.Context, l *LiveHost, call []fs.Invocation) (_ context.Context, stop func()) {
 	l.Waiting = func(on bool) {
 		l.networked.Store(on)
+		l.hasSent.Store(true)
 		if r.waiting != nil {
 			r.waiting(l.id, on)
 		}
@@ -166,15 +168,24 @@ func (r *Runner) Overtaken(ctx context.Context, l *LiveHost, call []fs.Invocatio
 	}
 	// The metadata gives a function a read view after a few conflicts in a row. A check that passes
 	// must not break that row, so only the confirmation of a conflict names the function.
-	return r.conflicts(ctx, pre, nil) && !r.rebases(ctx, l, *mu) && r.conflicts(ctx, pre, chain)
+	return r.conflicts(ctx, pre, nil) && !r.rebases(ctx, l, call, *mu) && r.conflicts(ctx, pre, chain)
 }
 
 // rebases reports whether all that has changed under a running call is harmless.
-func (r *Runner) rebases(ctx context.Context, l *LiveHost, hostMu sync.Locker) bool {
+func (r *Runner) rebases(ctx context.Context, l *LiveHost, call []fs.Invocation, hostMu sync.Locker) bool {
 	hostMu.Lock()
 	defer hostMu.Unlock()
+
+	tx := l.Tx()
+	if l.hasSent.Load() {
+		if moved := r.overRenames(ctx, l.spec, call, tx); moved != nil {
+			if tx = moved; !r.conflicts(ctx, tx.Pre, nil) {
+				return true
+			}
+		}
+	}
 	for range maxRebases {
-		next := l.Rebase(ctx, r.o.Meta, l.Tx())
+		next := l.Rebase(ctx, r.o.Meta, tx)
 		if next == nil {
 			return false
 		}

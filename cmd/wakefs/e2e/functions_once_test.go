@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"regexp"
 	"strings"
@@ -70,6 +72,41 @@ func TestCallThatAddsUpIsRefusedForAHandledFile(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestFileThatIsRenamedWhileItIsSent(t *testing.T) {
+	sent, answer := make(chan string, 10), make(chan struct{})
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		sent <- r.URL.Path
+		<-answer
+	}))
+	defer server.Close()
+	defer close(answer)
+
+	n := startNode(t, "--allow-http", server.URL+"/")
+	n.deploy("send", handler("//wake:on ready /in/**\n//wake:allow http "+server.URL+"/", `data, err := c.ReadFile(e.Path)
+		if err != nil {
+			return err
+		}
+		if _, err := c.HTTP(wake.Request{Method: "POST", URL: "`+server.URL+`/" + e.Name, Body: data}); err != nil {
+			return err
+		}
+		return c.WriteFile("/receipts/"+e.Name, nil)`))
+
+	for name, move := range map[string][2]string{"a": {"in/a/a", "in/a/paid"}, "b": {"in/b", "in/paid"}} {
+		n.write("in/"+name+"/"+name, "17")
+		if got := <-sent; got != "/"+name {
+			t.Fatalf("the server got %s before %s", got, name)
+		}
+		n.must(os.Rename(n.path(move[0]), n.path(move[1])))
+		answer <- struct{}{}
+		n.expect("receipts/"+name, "")
+	}
+	n.exits(exitOK, "wait --timeout 1m")
+	n.exits(exitOK, "files send", "2 done")
+	if len(sent) > 0 {
+		t.Errorf("%s was sent again", <-sent)
+	}
 }
 
 func TestBatchBooksTwoNamesOfAFileOnce(t *testing.T) {

@@ -17,7 +17,7 @@ type txCall struct {
 	// inputs has the inode at the path of each arrival before the call's changes, or 0. It is nil for
 	// the Ack of a watch, whose command has made its changes before.
 	inputs map[fs.InvocationID]fs.Ino
-	// parts has the other files of each unit at that time, if the call's effects add up.
+	// parts has the other files of each unit at that time, if they are to be recorded.
 	parts map[fs.InvocationID][]part
 
 	examined bool

@@ -21,6 +21,8 @@ import (
 //	it was appended to, or renamed within the rules             a later arrival stands for it
 //	it was deleted, with its own bytes                          that was meant
 //
+// The same holds for the mates that the file had at its arrival, if they are overwritten.
+//
 // A lost version becomes a dead letter with fs.StageLost if the function consumes its files. Its
 // calls show that. Until the first call of a version has, the loss waits in a note, unless the
 // function declares enough (fs.Requeue.MayConsume).
@@ -35,14 +37,9 @@ type habit struct {
 // person, and the log has the further versions.
 const maxUndecided = 1000
 
-// undecidedNote names the note of a lost version. With ID 0, it is the prefix of all such notes.
-// They are among the function's handled notes, which follow its renames and end with it.
-func undecidedNote(trigger string, id fs.InvocationID) string {
-	if id == 0 {
-		return fs.HandledNote(trigger, "lost/")
-	}
-	return fs.HandledNote(trigger, fmt.Sprintf("lost/%016x", uint64(id)))
-}
+// undecidedNote names the note of a lost version. Without a number, it is the prefix of all such
+// notes. They are among the function's handled notes, which follow its renames and end with it.
+func undecidedNote(trigger, number string) string { return fs.HandledNote(trigger, "lost/"+number) }
 
 // isConverter reports whether the calls of a function's live version have shown that it loses
 // nothing.
@@ -51,26 +48,84 @@ func (s *stats) isConverter(w *subscriber) bool {
 }
 
 // announce sets the version that a new invocation of n stands for.
-func (ev *txEvents) announce(w *subscriber, s *stats, inv *fs.Invocation, n *inode) error {
+func (ev *txEvents) announce(w *subscriber, s *stats, inv *fs.Invocation, n *inode) (err error) {
 	if inv.Event.Type != fs.EventArrive || !ev.revised() {
 		return nil
 	}
 
 	a := &inv.Announced
-	*a = fs.Announced{Content: max(1, n.DataVersion), Overwritten: n.Overwritten, Tx: ev.num}
-	a.Whole = n.IsDir() || (n.Size > 0 && n.Arrived == n.DataVersion)
-	if a.Whole && n.Xattrs > 0 {
-		mark, _, err := ev.v.Get(keyName(nil, tagXattr, n.Ino, fs.UnfinishedXattr))
-		if err != nil {
-			return storage(err)
-		}
-		_, isUnfinished := fs.WhyUnfinished(&n.Attr, mark)
-		a.Whole = !isUnfinished
+	if *a, err = ev.versionOf(n); err != nil || s.isConverter(w) {
+		return err
 	}
 
 	hasReady := slices.ContainsFunc(w.on, func(p pattern) bool { return p.types&fs.EventReady != 0 })
-	a.Indexed = a.Whole && n.IsRegular() && hasReady && !s.isConverter(w)
-	return nil
+	a.Indexed = a.Whole && n.IsRegular() && hasReady
+	a.Mates, err = ev.announceMates(w, inv.Event.Path)
+	return err
+}
+
+func (ev *txEvents) versionOf(n *inode) (fs.Announced, error) {
+	a := fs.Announced{Content: max(1, n.DataVersion), Overwritten: n.Overwritten, Tx: ev.num}
+	a.Whole = n.IsDir() || (n.Size > 0 && n.Arrived == n.DataVersion)
+	if !a.Whole || n.Xattrs == 0 {
+		return a, nil
+	}
+
+	mark, _, err := ev.v.Get(keyName(nil, tagXattr, n.Ino, fs.UnfinishedXattr))
+	if err != nil {
+		return a, storage(err)
+	}
+	_, isUnfinished := fs.WhyUnfinished(&n.Attr, mark)
+	a.Whole = !isUnfinished
+	return a, nil
+}
+
+// announceMates returns fs.Announced.Mates for a head. lostMates reads it.
+func (ev *txEvents) announceMates(w *subscriber, head string) (string, error) {
+	var b []byte
+	for _, need := range w.needs {
+		p := w.matePath(need, head)
+		n, _, err := ev.find(p)
+		if err != nil {
+			return "", err
+		}
+		if n == nil || !n.IsRegular() || p == head {
+			continue
+		}
+
+		a, err := ev.versionOf(n)
+		if err != nil {
+			return "", err
+		}
+		if a.Whole {
+			b = fs.AppendInt(fs.AppendUint(fs.AppendBytes(b, p), n.Ino), n.Size)
+			b = fs.AppendUint(fs.AppendUint(b, a.Content), a.Overwritten)
+		}
+	}
+	return string(b), nil
+}
+
+// lostMates returns an arrival for each announced mate of a head that no file has any more. A mate
+// that has only moved lets its head wait.
+func (t *txn) lostMates(head *fs.Invocation) (list []fs.Invocation, err error) {
+	for d := (fs.Decoder{B: []byte(head.Announced.Mates)}); len(d.B) > 0; {
+		mate := fs.Invocation{ID: head.ID, Trigger: head.Trigger, Event: fs.Event{Type: fs.EventArrive, Time: head.Event.Time}}
+		e, a := &mate.Event, &mate.Announced
+		e.Path, e.Ino, e.Size, e.Mode = d.String(), fs.Ino(d.Uint()), d.Int(), fs.ModeRegular
+		*a = fs.Announced{Content: fs.Version(d.Uint()), Overwritten: fs.Version(d.Uint()), Tx: head.Announced.Tx, Whole: true}
+		if d.Err != nil {
+			return nil, corrupt(key1(nil, tagInvocation, head.ID), d.Err)
+		}
+
+		n, err := t.queue.fileOf(e)
+		if err != nil {
+			return nil, err
+		}
+		if n == nil || !hasVersionOf(n, &mate) {
+			list = append(list, mate)
+		}
+	}
+	return list, nil
 }
 
 // noteDestroyed sets fs.Announced.Destroyed for the arrivals of a file that has just lost a name.
@@ -114,7 +169,7 @@ func (t *txn) noteLoss(op *fs.Requeue, id fs.InvocationID) error {
 	}
 	w, e := t.m.triggers.named(inv.Trigger), &inv.Event
 	// A person has seen the file of a letter that is retried.
-	if w == nil || !inv.Announced.Whole || !mayBeRepetition(&inv) || isSelfCaused(&inv) || inv.Retried() {
+	if w == nil || !mayBeRepetition(&inv) || isSelfCaused(&inv) || inv.Retried() {
 		return nil
 	}
 	s, err := t.queue.ledgerFor(w.name)
@@ -125,22 +180,39 @@ func (t *txn) noteLoss(op *fs.Requeue, id fs.InvocationID) error {
 	if s.isConverter(w) || !w.wantsReady(e) {
 		return nil
 	}
-	inv.Error, err = t.describeLoss(w, s, &inv, op.Successor)
-	if err != nil || inv.Error == "" {
-		return err
+	versions, err := t.lostMates(&inv)
+	if inv.Announced.Whole {
+		versions = slices.Insert(versions, 0, inv)
 	}
 
-	inv.Attempt, inv.RetryAt, inv.Dead, inv.StoredStage = 0, 0, true, fs.StageLost
-	inv.Announced.Indexed = false
-	if s.habit.consumes || (op.MayConsume && !w.followsNames(e.Path)) {
-		return t.addLostLetter(s, &inv)
+	consumes := s.habit.consumes || (op.MayConsume && !w.followsNames(e.Path))
+	for i := 0; i < len(versions) && err == nil; i++ {
+		v, successor := &versions[i], op.Successor
+		if v.Event.Path != e.Path {
+			successor = 0 // that is the head's
+		}
+		if v.Error, err = t.describeLoss(w, s, v, successor); err == nil && v.Error != "" {
+			err = t.storeLoss(s, v, consumes)
+		}
+	}
+	return err
+}
+
+// storeLoss stores the letter of a lost version, or its note unless the function is known to
+// consume its files.
+func (t *txn) storeLoss(s *stats, letter *fs.Invocation, consumes bool) error {
+	letter.Attempt, letter.RetryAt, letter.Dead, letter.StoredStage = 0, 0, true, fs.StageLost
+	letter.Announced.Indexed, letter.Announced.Mates = false, ""
+	if consumes {
+		return t.addLostLetter(s, letter)
 	}
 	if s.undecided >= maxUndecided {
 		return nil
 	}
+
+	t.v.Set(NoteKey(undecidedNote(s.name, fmt.Sprintf("%04d", s.undecided))), letter.Append(nil))
 	s.undecided++
-	t.v.Set(NoteKey(undecidedNote(w.name, inv.ID)), inv.Append(nil))
-	return t.accountFor(s, &inv, 0)
+	return t.accountFor(s, letter, 0)
 }
 
 // wantsReady reports whether a rule with ready selects the path of an arrival.
@@ -192,7 +264,7 @@ func (t *txn) isAccountedFor(s *stats, inv *fs.Invocation, n *inode) (bool, erro
 		}
 
 		isOfLaterBytes := n != nil && n.Overwritten > a.Overwritten && o.covers >= n.Overwritten
-		hasEnded := o.ledger == s.id && o.verdict != verdictMissed && o.verdict != verdictOpen
+		hasEnded := o.ledger.main() == s.id && o.verdict != verdictMissed && o.verdict != verdictOpen
 		return hasEnded && (inv.Event.IsFolderArrival() || (a.Content <= o.covers && !isOfLaterBytes))
 	}), err
 }
@@ -412,7 +484,7 @@ func (t *txn) decideLosses(w *subscriber, s *stats) error {
 
 	var keys [][]byte
 	var letters []fs.Invocation
-	err := scanNotesFrom(t.v, undecidedNote(w.name, 0), func(k, v []byte) (bool, error) {
+	err := scanNotesFrom(t.v, undecidedNote(w.name, ""), func(k, v []byte) (bool, error) {
 		keys, letters = append(keys, bytes.Clone(k)), append(letters, fs.Invocation{})
 		return true, parse(k, v, letters[len(letters)-1].Decode)
 	})

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -144,7 +145,7 @@ func TestWhichVersionsAreLost(t *testing.T) {
 				} else {
 					c.wantLost("")
 				}
-				if notes, err := NotesWithPrefix(c.v, undecidedNote("f", 0)); len(notes) > 0 || err != nil {
+				if notes, err := NotesWithPrefix(c.v, undecidedNote("f", "")); len(notes) > 0 || err != nil {
 					t.Errorf("%d notes are left: %v", len(notes), err)
 				}
 			})
@@ -191,6 +192,27 @@ func TestVersionThatReturnsBeforeTheFirstCallMayGetLostAgain(t *testing.T) {
 	c.send("/in/a", "tuesday")
 	c.work()
 	c.wantLost("monday")
+}
+
+func TestWhichMatesAreLost(t *testing.T) {
+	for name, write := range map[string]func(*clerk, string, string){"in place": (*clerk).send, "by rename": (*clerk).replace} {
+		for _, removes := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, " ", removes), func(t *testing.T) {
+				c := newClerk(t, fs.Match{Events: readyEvents, Globs: []string{"/in/*.csv"}, Needs: []string{"{stem}.xml"}})
+				c.addsUp, c.removes = !removes, removes
+				c.send("/in/a.xml", "monday")
+				c.send("/in/a.csv", "x")
+				write(c, "/in/a.xml", "tuesday")
+				c.wantCalls("/in/a.csv")
+				c.wantLost("monday")
+
+				write(c, "/in/a.csv", "y") // it arrives beside the mate that has been used
+				write(c, "/in/a.xml", "friday")
+				c.wantCalls("/in/a.csv")
+				c.wantLost("monday")
+			})
+		}
+	}
 }
 
 func TestHowTheAlarmOfALostVersionEnds(t *testing.T) {

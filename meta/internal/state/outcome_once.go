@@ -200,7 +200,7 @@ func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID, addsUp bool) 
 		return rep, wrapErr("repetition", trigger, err)
 	}
 
-	if addsUp && !hasMates && n.IsRegular() { // the parts of a unit would have no records
+	if addsUp {
 		list.markAddsUp(s.id)
 	}
 	rep, err = new(subscriberOf(&tr)).repetition(r, s.id, &inv, n, list)
@@ -264,9 +264,8 @@ func (t *txn) recordOnce(inv *fs.Invocation, n *inode, o *outcome) error {
 	}
 
 	s.hasOnce = s.hasOnce || addsUp || w.once
-	if !addsUp {
-		return nil
+	if addsUp {
+		o.marks |= markAddsUp
 	}
-	o.marks |= markAddsUp
-	return t.recordParts(w, s, inv)
+	return t.recordParts(w, s, inv, o.marks&markAddsUp)
 }

@@ -346,6 +346,24 @@ func TestPairThatIsSentAgain(t *testing.T) {
 	})
 }
 
+func TestUnitWhoseProgramHasOnlyCreatedItsTable(t *testing.T) {
+	c := newClerk(t, fs.Match{Events: readyEvents, Globs: []string{"/in/**/*.csv"}, Needs: []string{"{stem}.xml"}})
+	c.addsUp = false
+	c.send("/in/d/a.xml", "monday")
+	c.send("/in/d/a.csv", "monday")
+	_, err := c.apply(c.callTx(&c.waiting()[0], c.newFile(c.resolve("/out"), "table")...))
+	c.must(err)
+
+	c.move("/in/d", "/in/e")
+	second := c.waiting()[0].ID
+	if rep, err := RepetitionOf(c.v, "f", second, true); rep.Call == 0 || err != nil {
+		t.Fatalf("a call that adds to the table may commit: %+v, %v", rep, err)
+	}
+	c.do(&fs.Requeue{IDs: []fs.InvocationID{second}, Drop: true, Skip: fs.SkipHandled})
+	c.move("/in/e", "/in/f")
+	c.wantCalls("")
+}
+
 func TestRenamedFolderUnitIsHandledOnce(t *testing.T) {
 	for head, rule := range map[string]fs.Match{
 		"":      {Events: readyEvents, Globs: []string{"/in/*/"}},

@@ -106,7 +106,11 @@ func (f *partFinder) addFolder(dir fs.Ino, folder string) error {
 // findParts notes the parts of a unit before the changes of its call, which may move them.
 func (t *txn) findParts(ack *fs.Ack, inv *fs.Invocation) error {
 	w, e := t.m.triggers.named(inv.Trigger), &inv.Event
-	if w == nil || !(ack.AddsUp || inv.AddedUp) || ack.Again || !(w.hasParts() || e.IsFolderArrival()) {
+	if w == nil || ack.Again || !(w.hasParts() || e.IsFolderArrival()) {
+		return nil
+	}
+	// A mate that any call has used is not lost, and a program may add up unnoticed.
+	if !ack.AddsUp && !inv.AddedUp && ack.Certain && len(w.needs) == 0 {
 		return nil
 	}
 
@@ -123,7 +127,7 @@ func headName(p string) pathHash { return hashOf(0, baseOf(p)) }
 
 // recordParts marks the parts of a call's unit as used, and the results that the call has left in
 // the unit's folder.
-func (t *txn) recordParts(w *subscriber, s *stats, inv *fs.Invocation) error {
+func (t *txn) recordParts(w *subscriber, s *stats, inv *fs.Invocation, m marks) error {
 	list, isUnit := t.call.parts[inv.ID]
 	if !isUnit {
 		return nil
@@ -145,7 +149,7 @@ func (t *txn) recordParts(w *subscriber, s *stats, inv *fs.Invocation) error {
 		n, err := t.inode(p.ino)
 		if err == nil && t.hasUsed(inv, n) {
 			err = t.queue.putBeside(n, outcome{
-				ledger: s.id.parts(), call: inv.ID, covers: n.DataVersion, link: headName(inv.Event.Path), marks: markAddsUp,
+				ledger: s.id.parts(), call: inv.ID, covers: n.DataVersion, link: headName(inv.Event.Path), marks: m,
 			})
 		}
 		if unlessNotFound(err) != nil {
@@ -172,8 +176,8 @@ func (w *subscriber) isInFolderOfUnit(e *fs.Event, p string) bool {
 	return false
 }
 
-// isUsed reports whether a call has used the present content of a part, with a head of some name.
-// 0 stands for any name.
+// isUsed reports whether a call whose effects add up has used the present content of a part, with a
+// head of some name. With 0, any call counts.
 func isUsed(r kv.Reader, id ledgerID, ino fs.Ino, head pathHash) (bool, error) {
 	list, err := getOutcomes(r, ino)
 	if err != nil || list.count(id.parts()) == 0 {
@@ -185,7 +189,9 @@ func isUsed(r kv.Reader, id ledgerID, ino fs.Ino, head pathHash) (bool, error) {
 	}
 
 	for i := range list {
-		if o := &list[i]; o.ledger == id.parts() && (head == 0 || o.link == head) && o.coversContent(n) {
+		o := &list[i]
+		counts := head == 0 || (o.link == head && o.marks&markAddsUp != 0)
+		if o.ledger == id.parts() && counts && o.coversContent(n) {
 			return true, nil
 		}
 	}
