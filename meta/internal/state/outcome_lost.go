@@ -374,12 +374,30 @@ func (t *txn) accountFor(s *stats, inv *fs.Invocation, letter fs.InvocationID) e
 		return err
 	}
 
-	if n == nil || n.Nlink == 0 { // its records may end before the other arrivals
-		return t.withdrawAnnouncements(inv)
+	// A file has one such entry, which a later loss replaces, and its entries may end with the file.
+	if err := t.withdrawAnnouncements(inv); err != nil {
+		return err
 	}
-	return t.queue.putBeside(n, outcome{
-		ledger: s.id.losses(), verdict: verdictOpen, call: letter, covers: n.Version, overwritten: inv.Announced.Overwritten,
-	})
+
+	o := outcome{ledger: s.id.losses(), verdict: verdictOpen, call: letter, overwritten: inv.Announced.Overwritten}
+	if n != nil && n.Nlink > 0 {
+		o.covers = n.Version
+		return t.queue.putBeside(n, o)
+	}
+
+	// An undo may bring the file back, and its call must then find the letter.
+	ino := inv.Event.Ino
+	if kept, err := hasImages(t.v, ino); !kept || err != nil {
+		return err
+	}
+	list, err := getOutcomes(t.v, ino)
+	if err != nil {
+		return err
+	}
+	o.covers = math.MaxUint64
+	list = slices.DeleteFunc(list, func(x outcome) bool { return x.ledger == o.ledger })
+	t.putOutcomes(ino, append(list, o))
+	return nil
 }
 
 // withdrawAnnouncements lets no other waiting arrival stand for the bytes of a lost version.
@@ -426,7 +444,9 @@ func (t *txn) endLoss(s *stats, n *inode) error {
 	if err != nil || before.Overwritten > list[at].overwritten {
 		return unlessNotFound(err)
 	}
-	return t.queue.requeue(&fs.Requeue{IDs: []fs.InvocationID{list[at].call}, Drop: true}, new(fs.OpResult))
+
+	drop := &fs.Requeue{IDs: []fs.InvocationID{list[at].call}, Drop: true}
+	return cmp.Or(t.forgetLoss(s, n.Ino, list[at].call), t.queue.requeue(drop, new(fs.OpResult)))
 }
 
 // noteHabit learns from a call, or from one of its steps, whether the function consumes its files.
@@ -498,17 +518,17 @@ func (t *txn) decideLosses(w *subscriber, s *stats) error {
 		if isLost && err == nil {
 			err = t.addLostLetter(s, &letters[i])
 		} else if err == nil {
-			err = t.forgetLoss(s, letters[i].Event.Ino)
+			err = t.forgetLoss(s, letters[i].Event.Ino, 0)
 		}
 	}
 	return err
 }
 
-// forgetLoss takes back accountFor for a note that gets no letter. The version may get lost again.
-func (t *txn) forgetLoss(s *stats, ino fs.Ino) error {
+// forgetLoss takes back accountFor, since the file may get lost again. letter is 0 for a note.
+func (t *txn) forgetLoss(s *stats, ino fs.Ino, letter fs.InvocationID) error {
 	list, err := getOutcomes(t.v, ino)
 	before := len(list)
-	list = slices.DeleteFunc(list, func(o outcome) bool { return o.ledger == s.id.losses() && o.call == 0 })
+	list = slices.DeleteFunc(list, func(o outcome) bool { return o.ledger == s.id.losses() && o.call == letter })
 	switch {
 	case err != nil || len(list) == before:
 	case len(list) == 0:
