@@ -206,11 +206,12 @@ func (w *workshop) judgeLedgers() {
 	}
 }
 
-// judgeLetters runs when only "picky" may have any: one for each file. The desk has its own judge.
+// judgeLetters runs when only "picky" may have any: one for each file. The desk and the books have
+// their own judges.
 func (w *workshop) judgeLetters(o operator) {
 	var got, want []string
 	for _, letter := range w.deadLetters(o.rng) {
-		if letter.Trigger != "clerk" {
+		if role := roleOf(letter.Trigger); role != "clerk" && role != "bookkeeper" {
 			got = append(got, letter.Trigger+" "+letter.Event.Path)
 		}
 	}

@@ -24,6 +24,7 @@ import (
 //	sim_jobs_units_test.go   pairs and quiet folders: sent again, passed over, taken and cleaned up
 //	sim_jobs_tidy_test.go    a clean-up with too wide a glob, which is corrected and undone
 //	sim_jobs_desk_test.go    two functions on one folder, and a person who deals with their files
+//	sim_jobs_books_test.go   a ledger of files that are renamed, linked, overwritten and restored
 //
 // The judge is what the calls have written. The state that is listed for each file must agree
 // (sim_states_test.go).
@@ -42,6 +43,7 @@ type workshop struct {
 	*mailroom
 	old       []string // the files of the first passes
 	shipments shipmentList
+	books     *books
 
 	mu      sync.Mutex
 	arrived []string // the other files for "mark"
@@ -67,6 +69,7 @@ func (w *workshop) run() {
 	w.saveUnitFunctions(o.rng)
 	w.saveScript(o.rng, "steps", "on ready /steps/*")
 	desk := w.prepareDesk(o.rng)
+	w.prepareBooks(o.rng)
 	w.awaitIdle(o)
 	w.beginPasses(o)
 	w.begin(admin.RunRequest{Trigger: "quiet", Over: "/quiet/*/"})
@@ -84,6 +87,7 @@ func (w *workshop) run() {
 	w.startClients(1, w.correctCleanUp)
 	w.startClients(1, w.renameOthers)
 	w.startClients(1, desk.work)
+	w.books.start()
 	w.startClients(1, w.interruptLeaders)
 	w.clients.Wait()
 
@@ -94,6 +98,7 @@ func (w *workshop) run() {
 	w.judgeJunk()
 	desk.askEveryReader()
 	desk.judgeReceipts()
+	w.books.judge(o)
 	w.rushPastBackfill(o)
 	w.judgeLedgers()
 	w.judgeWorkshopStates(o)
@@ -215,6 +220,8 @@ func (w *workshop) handle(c *wake.Context, e wake.Event) (err error) {
 		return fmt.Errorf("%s is bad", e.Path)
 	case "pairs", "quiet", "taken":
 		err = report(rng, c, e)
+	case "bookkeeper":
+		err = w.books.book(rng, c, e)
 	case "steps":
 		err = importInSteps(rng, c, e)
 	case "tidy":
