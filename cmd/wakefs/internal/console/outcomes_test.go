@@ -64,6 +64,7 @@ func TestOutcomes(t *testing.T) {
 	for _, part := range []func(*office){
 		statesOfRows, statesAreForReaders, attentionOnOtherPages, oneUploadOneCall, movedFiles, keepBoth,
 		outcomesWithoutHistory, functionAsksForAPerson, filesMovedAside, filesOfPartners, restoredFileIsHandled,
+		movedFileIsLost,
 	} {
 		part(o)
 	}
@@ -382,4 +383,34 @@ func Handle(c *wake.Context, e wake.Event) error {
 		o.t.Errorf("the calls are %s", calls)
 	}
 	o.ada.get("/files/bills/1.pdf").want(o.t, 200, "Processed by")
+}
+
+func movedFileIsLost(o *office) {
+	o.folderOf(0, "/dues", 0o777)
+	o.write(0, "/triggers/dues.go", `package main
+
+import "github.com/wakefs/wakefs/triggers/wake"
+
+//wake:on ready /dues/*.pdf
+//wake:ignore handled
+func Handle(c *wake.Context, e wake.Event) error { return nil }
+`, 0o600)
+	o.settle()
+	o.admin.post("/functions/dues/disable", "").want(o.t, 303, "")
+	o.write(adaID, "/dues/1.pdf", "monday", 0o644)
+	o.ada.acts("/rename/dues/1.pdf", "to=1.old", "Renamed")
+	o.admin.post("/functions/dues/enable", "").want(o.t, 303, "")
+	o.settle()
+
+	o.ada.get("/files/dues/1.old").want(o.t, 200, "It was moved here before its turn")
+	page := o.admin.get("/functions/dues")
+	page.want(o.t, 200, "moved away before its call, to /dues/1.old")
+	page.want(o.t, 200, "It has missed 1 file")
+
+	discard := regexp.MustCompile(`action="(/functions/dues/drop\?id=\d+)"`).FindStringSubmatch(page.text)
+	if discard == nil {
+		o.t.Fatal("the letter has no button that discards it")
+	}
+	o.admin.post(discard[1], "confirmed=yes").want(o.t, 303, "")
+	o.ada.get("/files/dues/1.old").want(o.t, 200, "Skipped by")
 }
