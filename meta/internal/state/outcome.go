@@ -50,7 +50,7 @@ type outcome struct {
 	link   pathHash // the name that it is about; 0 stands for all
 	marks  marks
 	aside  pathHash // the folder outside the rules in which a function has left the file, or 0
-	sentTo string   // the path from which its call has moved a rejected file there
+	sentTo string   // the path from which its call has moved the file there
 
 	// Release 0.10.0 did not store this. It is only for the entry of a loss (outcome_lost.go).
 	overwritten fs.Version

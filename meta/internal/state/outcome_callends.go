@@ -119,7 +119,7 @@ func (t *txn) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
 	if w := q.m.named(inv.Trigger); w != nil && now != "" && !w.selects(n, now) {
 		o.aside = folderHash(now)
 	}
-	if reason != "" && o.aside != 0 && now != e.Path {
+	if o.aside != 0 && now != e.Path {
 		o.sentTo = e.Path
 	}
 
