@@ -60,8 +60,8 @@ type Announced struct {
 	Whole       bool    // the file was closed, not empty and not unfinished
 
 	// Indexed says that an index leads from the file to the invocation, so that Destroyed is set if
-	// the file loses its last name to another file, or after it was overwritten. The file itself may be
-	// gone by the time of the drop.
+	// the file loses its last name to another file, or after it was overwritten. The file itself
+	// may be gone by the time of the drop.
 	Indexed, Destroyed bool
 
 	// Mates has the versions of the file's whole mates, in an encoding of the metadata's own.
@@ -87,7 +87,8 @@ const (
 	StageGivenUp Stage = "given-up"
 	// StageLost is the dead letter of a whole version that was overwritten or moved away before its
 	// call, at a function that removes, moves, books or sends its files. It cannot be retried, and no
-	// later content supersedes it. It ends when it is dropped, or when the file returns and is handled.
+	// later content supersedes it. It ends when it is dropped, or when the file returns and is
+	// handled.
 	StageLost Stage = "lost"
 )
 

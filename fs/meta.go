@@ -158,8 +158,8 @@ type Invocations interface {
 	// Invocation returns one, waiting or dead. KindNotFound if it is done or unknown.
 	Invocation(ctx context.Context, id InvocationID) (Invocation, error)
 	// Repetition judges a trigger's waiting invocation by the records of its files. The result is
-	// zero for one that is not waiting. addsUp says that its call has run, and has effects that add up;
-	// an earlier call then counts too, if it wrote files and lacked Ack.Certain.
+	// zero for one that is not waiting. addsUp says that its call has run, and has effects that
+	// add up; an earlier call then counts too, if it wrote files and lacked Ack.Certain.
 	Repetition(ctx context.Context, trigger string, id InvocationID, addsUp bool) (Repetition, error)
 }
 

@@ -53,7 +53,7 @@ const (
 	CauseAbsent     StateCause = "absent"     // unknown: the unit is done without this part
 
 	CauseHalfWritten StateCause = "half-written" // done: its call got an unfinished file
-	CauseHandled     StateCause = "handled"      // done: it has arrived again unchanged, which was skipped
+	CauseHandled     StateCause = "handled"      // done: it came again unchanged, and was skipped
 
 	CauseLost StateCause = "lost" // failed: this version was overwritten or moved away before its call
 )

@@ -26,14 +26,14 @@ func TestPairIsSentAgain(t *testing.T) {
 		s.wantCollected("ab")
 
 		s.Write("/in/x.a", "A")
-		s.wantCollected("ab", "Ab")
+		s.wantCollected("ab") // the function appends, so the event waits for the other part
 		s.Write("/in/x.b", "B")
 		s.Write("/in/config", "2")
-		s.wantCollected("ab", "Ab", "AB")
+		s.wantCollected("ab", "AB")
 
 		s.Write("/in/config", "3")
-		s.wantCollected("ab", "Ab", "AB")
-		if results, _ := s.results(); results != "done done done" {
+		s.wantCollected("ab", "AB")
+		if results, _ := s.results(); results != "done done" {
 			t.Errorf("the log has: %s", results)
 		}
 	})

@@ -179,7 +179,8 @@ func (r *Runner) rebases(ctx context.Context, l *LiveHost, call []fs.Invocation,
 	tx := l.Tx()
 	if l.hasSent.Load() {
 		if moved := r.overRenames(ctx, l.spec, call, tx); moved != nil {
-			if tx = moved; !r.conflicts(ctx, tx.Pre, nil) {
+			tx = moved
+			if !r.conflicts(ctx, tx.Pre, nil) {
 				return true
 			}
 		}

@@ -11,8 +11,8 @@ import (
 )
 
 // A request cannot be taken back. If a call that has sent its file conflicted because the file was
-// renamed meanwhile, the arrival under the new name would send the file again. So such a call commits
-// as if it had ended before the rename, and its record spares the file that arrival.
+// renamed meanwhile, the arrival under the new name would send the file again. So such a call
+// commits as if it had ended before the rename, and its record spares the file that arrival.
 
 // overRenames returns tx without the preconditions on the names of its files that have moved with
 // their content and rights unchanged, or nil if there is none. A name that the call itself changes

@@ -67,7 +67,7 @@ const (
 	markSuperseded                     // a later file at the path that it has left has had its turn
 	markAddsUp                         // see fs.Ack.AddsUp
 	markCertain                        // see fs.Ack.Certain
-	markSkippedAgain                   // the file has arrived again since, and got no call (outcome_once.go)
+	markSkippedAgain                   // a later arrival of the same content got no call
 )
 
 // A pathHash tells one name or folder from the few others that a file has had. It is never 0.

@@ -50,7 +50,7 @@ func (t *txn) findInputs() error {
 }
 
 func (t *txn) findInput(ack *fs.Ack, inv *fs.Invocation) (err error) {
-	if err := t.findParts(ack, inv); err != nil || ack.Step > 0 { // an earlier step may have moved the file
+	if err := t.findParts(ack, inv); err != nil || ack.Step > 0 { // a step may have moved it
 		return err
 	}
 

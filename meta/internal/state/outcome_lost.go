@@ -142,7 +142,8 @@ func (t *txn) noteDestroyed(n *inode, isReplaced bool) error {
 	})
 }
 
-// editAnnounced stores each waiting arrival that the index has for a file, if edit reports a change.
+// editAnnounced stores each waiting arrival that the index has for a file, if edit reports a
+// change.
 func (t *txn) editAnnounced(file fs.Ino, edit func(*fs.Invocation) (changed bool)) error {
 	ids, err := t.queue.followersOf(file)
 	for i := 0; i < len(ids) && err == nil; i++ {
@@ -331,8 +332,8 @@ func (t *txn) wasReplaced(s *stats, inv *fs.Invocation, successor fs.InvocationI
 	return isThere || isQueued || hasEnded, err
 }
 
-// maxPinsTried bounds the undo records in which a lost version is looked for. It is in the first one
-// after its arrival that has the file's content.
+// maxPinsTried bounds the undo records in which a lost version is looked for. It is in the first
+// one after its arrival that has the file's content.
 const maxPinsTried = 16
 
 // trashPathOf returns the path at which the trash has the version of an arrival, or "".
@@ -409,8 +410,8 @@ func (t *txn) withdrawAnnouncements(lost *fs.Invocation) error {
 	})
 }
 
-// recordOwnMove notes that a call has itself taken another of its function's files out of the rules,
-// which therefore is not lost.
+// recordOwnMove notes that a call has itself taken another of its function's files out of the
+// rules, which therefore is not lost.
 func (ev *txEvents) recordOwnMove(w *subscriber, e *event) error {
 	if e.typ != fs.EventArrive || e.oldPath == "" || !ev.isOwn(w) {
 		return nil

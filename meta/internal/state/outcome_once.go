@@ -145,7 +145,7 @@ func (q *txQueue) recordRepetition(inv *fs.Invocation, s *stats) error {
 	}
 
 	s.hasOnce = true
-	err = q.recordSkipped(w, n, inv.Event.Path, last)
+	err = orElse(q.recordSkipped(w, n, inv.Event.Path, last), q.renameHeadOfMates(w, s, inv.Event.Path, last.call))
 	return orElse(err, q.noteSent(s, inv.Event.Path, sent{event: inv.ID, ino: n.Ino, end: *last}))
 }
 

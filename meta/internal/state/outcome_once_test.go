@@ -316,6 +316,9 @@ func TestPairThatIsSentAgain(t *testing.T) {
 		c.restore("/in/e/b.csv")
 		c.wantCalls("")
 		c.wantStates("f", "/in/e/b.csv:done(handled)")
+
+		c.send("/in/e/b.csv", "tuesday")
+		c.wantCalls("waits:/in/e/b.xml")
 	})
 	t.Run("the mate arrives again during the call", func(t *testing.T) {
 		c := pairs(t)

@@ -89,7 +89,8 @@ func (f *partFinder) addMates(paths []string) (folders []string, err error) {
 
 func (f *partFinder) addFolder(dir fs.Ino, folder string) error {
 	return f.eachEntry(dir, func(name string, e *entry) error {
-		if f.left--; f.left < 0 {
+		f.left--
+		if f.left < 0 {
 			return errTooManyParts
 		}
 
@@ -153,6 +154,33 @@ func (t *txn) recordParts(w *subscriber, s *stats, inv *fs.Invocation, m marks) 
 			})
 		}
 		if unlessNotFound(err) != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// renameHeadOfMates marks the mates of a skipped head as used with its present name. A new head of
+// that name must wait for new mates too.
+func (q *txQueue) renameHeadOfMates(w *subscriber, s *stats, head string, call fs.InvocationID) error {
+	for _, need := range w.needs {
+		_, ino, err := entryAt(q.v, w.matePath(need, head))
+		if err != nil {
+			return err
+		}
+		used, err := isUsed(q.v, s.id, ino, 0)
+		if err != nil {
+			return err
+		}
+		if !used {
+			continue
+		}
+
+		n, err := q.tree.inode(ino)
+		if err == nil {
+			err = q.putBeside(n, outcome{ledger: s.id.parts(), call: call, covers: n.DataVersion, link: headName(head), marks: markAddsUp})
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"path"
 	"slices"
 	"strings"
 
@@ -19,7 +20,17 @@ func (h *Host) AddsUp() bool {
 		}
 
 		isAppended := out.isLog || !out.isFresh
-		return h.hasReadEarlier(out) || isAppended && !slices.ContainsFunc(out.paths, h.inState)
+		return h.hasReadEarlier(out) || isAppended && !h.isOwnLog(out)
+	})
+}
+
+// isOwnLog reports whether an output that the call has appended to is a log in the function's
+// state. A table there is not, if the call delivers a result of the same name.
+func (h *Host) isOwnLog(out *output) bool {
+	return slices.ContainsFunc(out.paths, func(name string) bool {
+		isCopy := func(other string) bool { return path.Base(other) == path.Base(name) && !h.inState(other) }
+		hasCopy := func(other *output) bool { return other.exists() && slices.ContainsFunc(other.paths, isCopy) }
+		return h.inState(name) && (path.Ext(name) == ".log" || !slices.ContainsFunc(h.outputs.list, hasCopy))
 	})
 }
 

@@ -307,7 +307,8 @@ wake.RetryAfter or for a server, run now too.`,
 	}
 }
 
-// printHeldBack names the unfinished files and the lost versions, which a retry of all dead letters omits.
+// printHeldBack names the unfinished files and the lost versions, which a retry of all dead
+// letters omits.
 func printHeldBack(cmd *cobra.Command, name string) error {
 	letters, more, err := admin.ReadDeadLetters(name, deadListed, caller(cmd.Context(), admin.ListDeadLetters))
 	if more {

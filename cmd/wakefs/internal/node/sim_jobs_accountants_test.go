@@ -145,8 +145,8 @@ func (a *accountant) noteArrival(f *invoiceFile) {
 	}
 }
 
-// noteLeaving records why a file has lost a name, if that was its last within the rule. A person who
-// deletes the file altogether has dealt with it.
+// noteLeaving records why a file has lost a name, if that was its last within the rule. A person
+// who deletes the file altogether has dealt with it.
 func (a *accountant) noteLeaving(f *invoiceFile, why fate) {
 	all, within := a.namesOf(f)
 	if within == 0 && f.fate == isPresent || all == 0 && why == wasDeleted {

@@ -17,8 +17,8 @@ import (
 )
 
 // A shipment is a pair or a folder that is delivered several times, slowly and in any order. Its
-// function appends a line to a file of results for each call. Each file in such a line must be whole,
-// and the last line must be that of the last delivery.
+// function appends a line to a file of results for each call. Each file in such a line must be
+// whole, and the last line must be that of the last delivery.
 type shipment struct {
 	name     string
 	function string
