@@ -12,8 +12,8 @@ import (
 
 // This file applies wake.Cmd.From. What a program writes derives from those sources. A file that it
 // extends, or reads and then replaces, derives from its earlier content too: otherwise the last
-// upload would decide who reads a table of all. The Host then closes the results to those who cannot
-// read the other files that the program has read.
+// upload would decide who reads a table of all. The Host then closes the results to those who
+// cannot read the other files that the program has read.
 
 // holdSources must be called before a file or directory loses its name or its content, since
 // results get their permissions only when the program has ended. n may be nil.

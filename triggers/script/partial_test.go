@@ -14,7 +14,7 @@ import (
 func TestRefusalsNameTheReplacement(t *testing.T) {
 	for imports, uses := range map[string][][2]string{
 		`"io/ioutil"; "net"; web "net/http"; "os"; "path/filepath"`: {
-			{"os.ReadFile", "use c.ReadFile"}, {"ioutil.WriteFile", "use c.WriteFileFrom"}, {"os.Getenv", "//wake:param"},
+			{"os.ReadFile", "use c.ReadFile"}, {"ioutil.WriteFile", "use c.WriteFile"}, {"os.Getenv", "//wake:param"},
 			{"os.Stderr", "use c.Logf"}, {"filepath.WalkDir", "use c.Walk"}, {"web.DefaultClient", "use c.HTTP"},
 			{"net.Dial", "use c.Dial"}, {"os.Getpagesize", "use the methods of wake.Context"},
 			{`os.ModePerm + ""`, "mismatched types"},

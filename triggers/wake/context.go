@@ -207,9 +207,9 @@ func (c *Context) ReadFile(name string) ([]byte, error) {
 	}
 }
 
-// WriteFile replaces the contents of a file with data. A missing file and missing parent directories
-// are created as by a program with a umask of 022. A file that has other hard links is replaced with
-// a new one.
+// WriteFile replaces the contents of a file with data. A missing file and missing parent
+// directories are created as by a program with a umask of 022. A file that has other hard links is
+// replaced with a new one.
 //
 // At the end of the call, the file is closed to all users but its owner who cannot read every file
 // that the call has read. The function's own files and its state do not count. To name the sources
@@ -266,7 +266,8 @@ func (c *Context) Remove(name string) error {
 }
 
 // Rename moves a file or directory to newName, replacing any file or empty directory there. It
-// creates the missing parent directories of newName. What leaves a closed directory gains no reader.
+// creates the missing parent directories of newName. What leaves a closed directory gains no
+// reader.
 //
 // A directory that moves to another quota can have at most 10,000 entries below it.
 func (c *Context) Rename(oldName, newName string) error {

@@ -281,8 +281,8 @@ type Writer struct {
 
 var _ io.WriteCloser = (*Writer)(nil)
 
-// Create opens a file for writing and truncates it. See [Context.WriteFile] for the permissions that
-// the file gets. The caller must close the Writer.
+// Create opens a file for writing and truncates it. See [Context.WriteFile] for the permissions
+// that the file gets. The caller must close the Writer.
 func (c *Context) Create(name string) (*Writer, error) {
 	w, _, err := c.openWriter("create", name, OpenWrite|OpenCreate|OpenTrunc)
 	return w, err

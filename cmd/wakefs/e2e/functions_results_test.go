@@ -100,6 +100,19 @@ func TestTwoFilesOneResult(t *testing.T) {
 	n.expect("flat/report-june.txt", "june\n")
 }
 
+func TestMoveReplacesNoOtherFile(t *testing.T) {
+	n := startNode(t)
+	n.deploy("archive", handler("//wake:on ready /in/**", `return c.Rename(e.Path, "/archive/"+e.Name)`))
+	for _, file := range [][2]string{{"may", "draft"}, {"may", "may"}, {"june", "june"}} {
+		n.write("in/"+file[0]+"/report.txt", file[1])
+		n.ok("function", "wait")
+	}
+
+	n.expect("archive/report.txt", "may")
+	n.expect("in/june/report.txt", "june")
+	n.shows("function files archive", "failed", `is the result of "/in/may/report.txt"`)
+}
+
 func TestTwoFilesOfBatchOneResult(t *testing.T) {
 	n := startNode(t)
 	for name, write := range map[string]string{

@@ -80,11 +80,23 @@ func (u *txUndo) findSource(ino fs.Ino) (p string, version fs.Version, err error
 	return p, n.Version, err
 }
 
-// OriginXattr returns the value of fs.OriginXattr. KindNotFound.
-func OriginXattr(r kv.Reader, ino fs.Ino) ([]byte, error) {
+// OriginXattr returns the value of fs.OriginXattr for a function. KindNotFound.
+func OriginXattr(r kv.Reader, ino fs.Ino, function string) ([]byte, error) {
 	made, err := GetProvenance(r, ino)
 	if err != nil {
 		return nil, err
 	}
-	return made.Origin.Append(nil), nil
+	if made.Origin.Trigger == function {
+		return made.Origin.Append(nil), nil
+	}
+
+	var s stats
+	if _, err := load(r, keyString(nil, tagStats, function), s.decode); err != nil {
+		return nil, wrapErr("provenance", "", err)
+	}
+	list, err := getOutcomes(r, ino)
+	if i := slices.IndexFunc(list, func(o outcome) bool { return o.ledger == s.id && o.sentTo != "" }); i >= 0 {
+		made.Origin = fs.Origin{Trigger: function, Invocation: list[i].call, Path: list[i].sentTo, Ino: ino}
+	}
+	return made.Origin.Append(nil), wrapErr("provenance", "", err)
 }

@@ -47,12 +47,45 @@ func (h *Host) checkReplaced(out *output) error {
 			}
 		}
 		if other != "" {
-			return h.unsafe("%q is the result of %q, and the result of %q would replace it; give each file's result "+
-				"a name of its own, or rename one file, or if the newest file should win, %s",
-				name, other, file, h.function.Advise("add //wake:overwrite "+script.QuotePath(out.dir()), "--overwrite"))
+			return h.collision(name, other, file)
 		}
 	}
 	return nil
+}
+
+// checkMoves is checkReplaced for the files that the call has moved with their content. Such a file
+// is the result of itself, under the path at which it has arrived.
+func (h *Host) checkMoves() error {
+	if h.function == nil {
+		return nil
+	}
+
+	taken := map[string]move{}
+	for _, m := range h.outputs.moves {
+		if !isNamedAfter(m.to, m.from) || h.inState(m.to) || h.function.Overwrites(m.to) {
+			continue
+		}
+		if before, ok := taken[m.to]; ok && before.ino != m.ino && h.isEventFile(before.from) {
+			return h.collision(m.to, before.from, m.from)
+		}
+		delete(taken, m.from)
+		taken[m.to] = m
+
+		if earlier := h.outputs.earlier[m.to]; earlier != 0 && earlier != m.ino && h.inoAt(m.to) == m.ino {
+			out := &output{paths: []string{m.to}, isFresh: true, isNamed: true, from: []string{m.from}}
+			if err := h.checkReplaced(out); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (h *Host) collision(name, other, file string) error {
+	directive := "add //wake:overwrite " + script.QuotePath(path.Dir(name))
+	return h.unsafe("%q is the result of %q, and the result of %q would replace it; give each file's result "+
+		"a name of its own, or rename one file, or if the newest file should win, %s",
+		name, other, file, h.function.Advise(directive, "--overwrite"))
 }
 
 func (h *Host) isBatch() bool { return len(h.work.events) > 1 }
@@ -87,7 +120,7 @@ func (h *Host) rivalInBatch(name string, own []string) (other, file string) {
 // that is renamed keeps its inode.
 func (h *Host) rivalOf(name string, earlier fs.Ino, out *output) (string, error) {
 	// Outside the transaction, the inode is as it was. If it changes, the call conflicts.
-	value, err := h.meta.GetXattr(h.ctx, earlier, fs.OriginXattr)
+	value, err := h.meta.GetXattr(h.ctx, earlier, fs.OriginXattr+h.function.Name)
 	if kind := fs.KindOf(err); kind == fs.KindNoAttr || kind == fs.KindNotFound {
 		return "", nil
 	}
@@ -96,7 +129,8 @@ func (h *Host) rivalOf(name string, earlier fs.Ino, out *output) (string, error)
 	}
 	var made fs.Origin
 	d := fs.Decoder{B: value}
-	if made.Decode(&d); d.Err != nil {
+	made.Decode(&d)
+	if d.Err != nil {
 		return "", errors.Join(iofs.ErrInvalid, d.Err)
 	}
 

@@ -37,6 +37,10 @@ func (h *Host) publishes(name string) bool { return h.function != nil && h.funct
 
 // finish applies the rules for results to a call that has succeeded. Errors: *UnsafeError.
 func (h *Host) finish() error {
+	if err := h.checkMoves(); err != nil {
+		return err
+	}
+
 	// A file that is replaced with a copy adds an output, which is finished already.
 	outputs := slices.DeleteFunc(slices.Clone(h.outputs.list), func(out *output) bool { return !out.exists() })
 	if len(outputs) == 0 {

@@ -1,11 +1,11 @@
 // Package host is the file system as one call of a function sees it: a client inside an optimistic
 // transaction, with the rights of the function's owner.
 //
-// A Host serves the calls of package wake (paths.go, open.go, file.go), and collects their changes in a Tx.
-// Its user then commits the result of Fold while it holds the locks of LockClaims, or calls
-// Abandon, and closes the View. A Resolver keeps symbolic links from leading a function to other
-// users' files, and fence.go a confined function within its folders. ownfiles.go serves the files
-// of the function's version, and work.go its work folder. claims.go keeps programs away from
+// A Host serves the calls of package wake (paths.go, open.go, file.go), and collects their changes
+// in a Tx. Its user then commits the result of Fold while it holds the locks of LockClaims, or
+// calls Abandon, and closes the View. A Resolver keeps symbolic links from leading a function to
+// other users' files, and fence.go a confined function within its folders. ownfiles.go serves the
+// files of the function's version, and work.go its work folder. claims.go keeps programs away from
 // databases that a mount has in use. results.go and origins.go let package result give derived
 // files their permissions. peek.go looks at what a program was not shown. whole.go keeps a call
 // from files that are being written. cache.go saves requests to the leader, and batch.go syncs.

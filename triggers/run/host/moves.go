@@ -46,7 +46,7 @@ func (h *Host) Link(old, name string) error {
 }
 
 // guard calls move, which is a rename or a link. The function's state keeps no reader out, and
-// neither does the folder in which the call has written a file, since finish decides about that file.
+// neither does the folder in which the call has written a file, since finish decides about that.
 func (h *Host) guard(old, name string, move func(old, name string) error) error {
 	isExempt := h.inWork(old) || h.inWork(name) || h.own.has(old) || h.inState(old) || h.publishes(name)
 	if isExempt || path.Dir(old) == path.Dir(name) {

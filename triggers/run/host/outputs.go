@@ -21,7 +21,14 @@ type outputs struct {
 	// rewritten has the paths at which the call has discarded an output of its own without reading
 	// it, each with the sources of that output.
 	rewritten map[string][]string
+	moves     []move // of the files that keep their content
 	remark    string // see Remark
+}
+
+// A move is the rename of a regular file.
+type move struct {
+	from, to string
+	ino      fs.Ino
 }
 
 // An output is a file that a call has opened for writing.
@@ -174,6 +181,9 @@ func (o *outputs) noteLinked(name string, ino fs.Ino) {
 // noteMoved records the rename of the file or directory a.
 func (o *outputs) noteMoved(old, name string, a *fs.Attr) {
 	if !a.IsDir() {
+		if out := o.byIno[a.Ino]; a.IsRegular() && (out == nil || !out.isFresh) {
+			o.moves = append(o.moves, move{old, name, a.Ino})
+		}
 		o.dropName(old, a.Ino)
 		o.noteLinked(name, a.Ino)
 		return
