@@ -127,7 +127,7 @@ var allowed = map[string]string{
 	"triggers/build/buildstore":             "fs fs/client triggers/script ./buildfile",
 	"triggers/calllog":                      "fs fs/client fs/funcapi triggers/calllog/internal/logstore triggers/deploy/registry",
 	"triggers/calllog/internal/logstore":    "",
-	"triggers/command":                      "fs/sysmem triggers/script triggers/wake triggers/command/...",
+	"triggers/command":                      "fs/sysmem triggers/internal/result triggers/script triggers/wake triggers/command/...",
 	"triggers/command/image":                "",
 	"triggers/command/internal/sandboxinit": "triggers/command/terminal triggers/internal/confine",
 	"triggers/command/overlay":              "triggers/script triggers/command/terminal triggers/wake",
@@ -173,7 +173,8 @@ var allowed = map[string]string{
 	"triggers/run/egress": "fs fs/funcapi triggers/script triggers/wake",
 	"triggers/run/gate":   "fs fs/funcapi/chain fs/funcapi/wait",
 	"triggers/run/host": `
-		fs fs/acl fs/client fs/funcapi/wait triggers/internal/memfs triggers/internal/result
+		fs fs/acl fs/client fs/funcapi fs/funcapi/wait triggers/command/overlay triggers/internal/memfs
+		triggers/internal/result
 		triggers/internal/wholefile triggers/internal/workspace triggers/run/internal/fold
 		triggers/run/internal/rebase triggers/run/internal/written triggers/script triggers/wake ./egress ./gate`,
 	"triggers/run/imagekeeper": `

@@ -81,7 +81,7 @@ type node struct {
 	opens       int
 	again       bool        // the program has opened it after writing it; see park
 	created     bool        // by this program; not set for a directory on the way
-	mayBeRead   bool        // the program has opened it for reading
+	mayBeRead   bool        // the program has opened it with O_RDWR
 	isSource    bool        // see noteSource
 	read        bool        // the program has read its content
 	head        string      // the digest of its beginning, if the program has read that

@@ -105,9 +105,11 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 			return v.status(err)
 		}
 	}
+	if err := v.noteSource(n, in.Flags); err != nil {
+		return v.status(v.abort(err))
+	}
 	v.unpark(n)
 	n.opens++
-	n.mayBeRead = n.mayBeRead || in.Flags&unix.O_ACCMODE != unix.O_WRONLY
 	n.again, n.isAppended = n.written, n.isAppended || in.Flags&unix.O_APPEND != 0
 	out.OpenFlags = fuse.FOPEN_KEEP_CACHE
 	// Otherwise the kernel would read a page to write part of it.
@@ -203,8 +205,10 @@ func (v *view) Read(_ <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadRe
 
 	n.read, v.readInput = true, v.readInput || n.inputPath != ""
 	v.noteRead(n)
-	if err := v.noteSource(n); err != nil {
-		return nil, v.status(v.abort(err))
+	if n.mayBeRead {
+		if err := v.noteSource(n, unix.O_RDONLY); err != nil {
+			return nil, v.status(v.abort(err))
+		}
 	}
 	got, err := n.file.ReadAt(buf[:in.Size], int64(in.Offset))
 	if in.Offset == 0 {

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"slices"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -45,9 +47,20 @@ func (v *view) holdSources(n *node) error {
 	return nil
 }
 
-// noteSource precedes each read of a file. The program itself belongs to the function.
-func (v *view) noteSource(n *node) error {
-	if !n.mayBeRead || n.isSource || n.created || n.program {
+// noteSource is called for each open of a file. Reads do not tell, since the kernel may have the
+// pages from a write. An open with O_RDWR often precedes a truncation, so it counts only with a
+// read. The program itself belongs to the function.
+func (v *view) noteSource(n *node, flags uint32) error {
+	switch flags & unix.O_ACCMODE {
+	case unix.O_WRONLY:
+		return nil
+	case unix.O_RDWR:
+		n.mayBeRead = true
+		if !n.read && !n.written {
+			return nil
+		}
+	}
+	if n.isSource || n.program || n.attr.Size == 0 || n.created && script.Within(n.path(), wake.WorkDir) {
 		return nil
 	}
 	n.isSource = true

@@ -245,6 +245,9 @@ func TestWhichCallsAddUp(t *testing.T) {
 		{"an append", func(w testcluster.World) error { return appendTo(w, "/public") }, true},
 		{"the first append", func(w testcluster.World) error { return appendTo(w, "/new") }, true},
 		{"a log in its state", func(w testcluster.World) error { return appendTo(w, "/state/f/log") }, false},
+		{"a ledger in its state", func(w testcluster.World) error {
+			return errors.Join(appendTo(w, "/state/f/new"), readAll(w, "/state/f/new"))
+		}, true},
 		{"a counter in its state", func(w testcluster.World) error { return rewrite(w, "/state/f/key", "/state/f/key") }, true},
 		{"a table", func(w testcluster.World) error { return rewrite(w, "/public", "/public") }, true},
 		{"the first row", func(w testcluster.World) error { return rewrite(w, "/new", "/new") }, true},
@@ -255,7 +258,7 @@ func TestWhichCallsAddUp(t *testing.T) {
 		w, h := c.WorldOf(fs.Cred{})
 		h.Declare(&script.Spec{Name: "f"})
 		must(t, tt.call(w))
-		if got := h.AddsUp(); got != tt.addsUp {
+		if got := h.Effect() == host.AddsUp; got != tt.addsUp {
 			t.Errorf("%s adds up: %v", tt.name, got)
 		}
 	}

@@ -159,14 +159,14 @@ func (a *attempt) commit(ctx context.Context) CallEnd {
 	h, f := a.host, &a.facts
 	a.tx.Time = a.runner.o.Clock()
 	if a.pass != nil {
-		addsUp := h.AddsUp()
-		if addsUp && !f.usedNetwork {
+		effect := h.Effect()
+		if effect >= host.RewritesOwn && !f.usedNetwork {
 			if dropped, err := a.dropRepetitions(ctx); dropped || err != nil {
 				f.lostErr, f.commitErr = err, fs.Errorf("commit", fs.KindConflict, "", "another call has handled its file")
 				return classify(f)
 			}
 		}
-		a.acknowledge(addsUp || f.usedNetwork)
+		a.acknowledge(effect)
 	}
 	f.lostErr = h.Seal(ctx, a.tx)
 	if f.lostErr != nil {
@@ -187,7 +187,7 @@ func (a *attempt) commit(ctx context.Context) CallEnd {
 }
 
 // acknowledge adds an fs.Ack for each event of the call to its Tx.
-func (a *attempt) acknowledge(addsUp bool) {
+func (a *attempt) acknowledge(effect host.Effect) {
 	tx, e, spec := a.tx, a.entry, a.prog.Spec
 	if a.call[0].Event.Step > 0 { // its input must not change, whether it has read that or not
 		tx.Pre = append(tx.Pre, a.pass.Judged...)
@@ -199,7 +199,8 @@ func (a *attempt) acknowledge(addsUp bool) {
 		op := &fs.Ack{ID: inv.ID, Attempt: inv.Attempt, Version: spec.Version, NoUndo: spec.NoHistory}
 		op.Step, op.Again = inv.Event.Step, e.Again || e.Postponed.Has(inv.ID)
 		op.HalfWritten = slices.Contains(a.pass.HalfWritten, inv.ID)
-		op.AddsUp, op.Certain = addsUp, len(spec.Run) == 0 && spec.Image == nil
+		op.AddsUp = effect == host.AddsUp || a.facts.usedNetwork
+		op.Certain = effect == host.Repeats && len(spec.Run) == 0 && spec.Image == nil
 		if i == 0 {
 			op.Report = ReportOf(e) // covers the whole call
 			op.Sources = a.host.Sources()

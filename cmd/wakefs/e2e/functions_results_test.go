@@ -42,6 +42,44 @@ func TestResultsGainNoReader(t *testing.T) {
 	n.shows("function logs merge", `who cannot read "/in/ada.csv"`, "--publish")
 }
 
+// What a command writes beside its script is its state. A table there is no log.
+func TestTableBesideTheScript(t *testing.T) {
+	testkit.NeedRoot(t)
+	n := startNode(t)
+	n.script(`chmod 755 . ..; mkdir mnt/in; echo 'cat "$1" >>table.csv; sort table.csv >"$2/all.csv"' >all.sh`)
+	n.inFolder(`wakefs function new all --in /in --out /out --flat -- bash all.sh {file} {out}
+		wakefs function install ./all --allow --yes`)
+
+	for _, line := range []string{"umask 077; echo salary >a", "echo lunch >b", "mv a c; mv b d"} {
+		n.script("cd mnt/in; %s", line)
+		n.ok("function", "wait")
+	}
+	n.expect("out/all.csv", "lunch\nsalary\n")
+	n.wantReaders(1002, "in/d", "out/all.csv")
+}
+
+func TestConverterThatComparesRunsAgain(t *testing.T) {
+	n := startNode(t)
+	n.deploy("copy", handler("//wake:on ready /in/**", `text, err := c.ReadText(e.Path)
+		if err != nil { return err }
+		if old, _ := c.ReadText("/copies/"+e.Name); old == text { return nil }
+		return c.WriteFile("/copies/"+e.Name, []byte(text))`))
+	n.deploy("merge", handler("//wake:on ready /parts/**", `text, err := c.ReadText(e.Path)
+		if err != nil { return err }
+		old, _ := c.ReadText("/merged/"+e.Name)
+		return c.WriteFile("/merged/"+e.Name, []byte(old+text))`))
+
+	for _, line := range []string{
+		"mkdir -p in parts/may; echo draft >in/scan; echo may >parts/may/sales", "echo text >in/scan", "mv in/scan in/letter",
+		"mv parts/may parts/05",
+	} {
+		n.script("cd mnt; %s", line)
+		n.ok("function", "wait")
+	}
+	n.expect("copies/letter", "text\n")
+	n.expect("merged/sales", "may\n")
+}
+
 // A descriptor survives a change of permissions, and the trash has earlier versions.
 func TestOpenResultShowsNoPrivateContent(t *testing.T) {
 	testkit.NeedRoot(t)

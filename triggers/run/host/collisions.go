@@ -84,7 +84,7 @@ func (h *Host) checkMoves() error {
 func (h *Host) collision(name, other, file string) error {
 	directive := "add //wake:overwrite " + script.QuotePath(path.Dir(name))
 	return h.unsafe("%q is the result of %q, and the result of %q would replace it; give each file's result "+
-		"a name of its own, or rename one file, or if the newest file should win, %s",
+		"a name of its own, or delete the earlier result, or if the newest file should win, %s",
 		name, other, file, h.function.Advise(directive, "--overwrite"))
 }
 

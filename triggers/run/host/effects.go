@@ -9,35 +9,66 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// AddsUp reports whether a second call for the same file would add to the call's changes, instead
-// of making them again: the call has appended to a file, or has read and rewritten a file. A log in
-// the function's own state does not count, and neither do the settings and caches of its programs.
-// The call must have ended.
-func (h *Host) AddsUp() bool {
-	return slices.ContainsFunc(h.outputs.list, func(out *output) bool {
-		if !out.exists() || slices.ContainsFunc(out.paths, h.isProgramCache) {
-			return false
+// An Effect says what a second call for the same file would do to the changes of a call. The values
+// are in ascending order.
+type Effect uint8
+
+// The effects. A converter may compare with its earlier result, and a table may be named after the
+// files that go into it, so only a second call for the same result tells these two apart.
+const (
+	Repeats     Effect = iota // it would make the same changes again
+	LooksForOwn               // the call has found no earlier result with its file's name, and has made one
+	RewritesOwn               // the call has read and rewritten such a result
+	AddsUp                    // the call has appended to a file, or has read and rewritten another file
+)
+
+// Effect returns the effect of a call that has ended. A log in the function's own state does not
+// count, and neither do the settings and caches of its programs. A file that the call also reads is
+// a table, unless its name says that it is a log.
+func (h *Host) Effect() (effect Effect) {
+	for _, out := range h.outputs.list {
+		if out.exists() && !slices.ContainsFunc(out.paths, h.isProgramCache) {
+			effect = max(effect, h.effectOn(out))
 		}
-
-		isAppended := out.isLog || !out.isFresh
-		return h.hasReadEarlier(out) || isAppended && !h.isOwnLog(out)
-	})
+	}
+	return effect
 }
 
-// isOwnLog reports whether an output that the call has appended to is a log in the function's
-// state. A table there is not, if the call delivers a result of the same name.
-func (h *Host) isOwnLog(out *output) bool {
-	return slices.ContainsFunc(out.paths, func(name string) bool {
-		isCopy := func(other string) bool { return path.Base(other) == path.Base(name) && !h.inState(other) }
-		hasCopy := func(other *output) bool { return other.exists() && slices.ContainsFunc(other.paths, isCopy) }
-		return h.inState(name) && (path.Ext(name) == ".log" || !slices.ContainsFunc(h.outputs.list, hasCopy))
-	})
+func (h *Host) effectOn(out *output) Effect {
+	wasRead := h.hasReadEarlier(out)
+	if out.isLog || !out.isFresh {
+		isLog := !wasRead && !out.isReadBack || path.Ext(out.name()) == ".log"
+		if isLog && slices.ContainsFunc(out.paths, h.inState) {
+			return Repeats
+		}
+		return AddsUp
+	}
+
+	wasMissing := slices.ContainsFunc(out.paths, func(name string) bool { return h.inputs.missing[name] })
+	isOwn := func(name string) bool { return !h.isEventFile(name) && len(h.namesakes(name, nil)) > 0 }
+	switch {
+	case !wasRead && !wasMissing:
+		return Repeats
+	case !slices.ContainsFunc(out.paths, isOwn):
+		return AddsUp
+	case wasRead:
+		return RewritesOwn
+	}
+	return LooksForOwn
 }
 
-// hasReadEarlier reports whether the call has read what an output replaces, or has tried to.
+// hasReadEarlier reports whether the call has read what an output replaces.
 func (h *Host) hasReadEarlier(out *output) bool {
 	return h.inputs.inodes[out.ino] || slices.ContainsFunc(out.paths, func(name string) bool {
-		return h.inputs.missing[name] || h.inputs.inodes[h.outputs.earlier[name]]
+		return h.inputs.inodes[h.outputs.earlier[name]]
+	})
+}
+
+// keepsTableInState reports whether the call has read and changed a file of its state.
+func (h *Host) keepsTableInState() bool {
+	return slices.ContainsFunc(h.outputs.list, func(out *output) bool {
+		isState := slices.ContainsFunc(out.paths, h.inState) && !slices.ContainsFunc(out.paths, h.isProgramCache)
+		return isState && out.exists() && h.hasReadEarlier(out)
 	})
 }
 

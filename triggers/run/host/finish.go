@@ -50,6 +50,7 @@ func (h *Host) finish() error {
 	if err := h.verifyInputDirs(); err != nil {
 		return err
 	}
+	h.outputs.mayExportState = h.keepsTableInState()
 	for _, out := range outputs {
 		if err := h.checkReplaced(out); err != nil {
 			return err
@@ -61,8 +62,8 @@ func (h *Host) finish() error {
 	return nil
 }
 
-// Remark returns a line for the log if a file other than those of the call's events has closed a
-// result to some users. The function's author may not expect that.
+// Remark returns a line for the log if a shared file has lost readers, or if a file other than
+// those of the call's events has closed a result.
 func (h *Host) Remark() string { return h.Redactor().Redact(h.outputs.remark) }
 
 // limitsOf returns what limits the readers of an output at each of its names, and the path of an
@@ -76,8 +77,10 @@ func (h *Host) limitsOf(out *output) (limits []*result.Limit, bystander string, 
 			bystander = cmp.Or(bystander, p.closed.bystander)
 		}
 	}
-	if len(origins) == 0 {
-		return nil, "", nil
+	former, err := h.formerReaders(out)
+	origins = slices.Concat(origins, former)
+	if err != nil || len(origins) == 0 {
+		return nil, "", err
 	}
 
 	names := 0
@@ -101,6 +104,30 @@ func (h *Host) limitsOf(out *output) (limits []*result.Limit, bystander string, 
 		limits = append(limits, h.deriver().Limit(chainsOf(origins, 0, nil), nil))
 	}
 	return limits, bystander, nil
+}
+
+// formerReaders returns the files that an output replaces, if the call keeps a table in its state.
+// The state is no source, but an export of that table has the rows of earlier calls.
+func (h *Host) formerReaders(out *output) (origins []origin, err error) {
+	for _, name := range out.paths {
+		ino := h.outputs.earlier[name]
+		if !h.outputs.mayExportState || ino == 0 || h.inState(name) {
+			continue
+		}
+
+		// Outside the transaction, the inode is as it was. If it is gone, the call conflicts.
+		var file result.Inode
+		if file.Attr, err = h.meta.GetAttr(h.ctx, ino); err == nil {
+			file.ACL, err = acl.Read(h.ctx, h.meta, &file.Attr, acl.Access)
+		}
+		if err != nil && fs.KindOf(err) != fs.KindNotFound {
+			return nil, err
+		}
+		if err == nil && !file.AdmitsAll() {
+			origins = append(origins, origin{file: file})
+		}
+	}
+	return origins, nil
 }
 
 // confine closes an output to the users who cannot read its inputs.
@@ -141,9 +168,8 @@ func (h *Host) confine(out *output) error {
 	if isSame && !(out.isNew && len(limits) > 0) {
 		return nil
 	}
-	if !isSame && bystander != "" && h.outputs.remark == "" {
-		h.outputs.remark = fmt.Sprintf("%q is closed to users who cannot read %q, which the call has read; to open it, %s",
-			out.name(), bystander, h.advisePublishing(out))
+	if !isSame && h.outputs.remark == "" {
+		h.outputs.remark = h.explainClosing(out, bystander)
 	}
 
 	err = h.giveAccess(out, &file, &wanted, len(limits) > 0 && !isSame)
@@ -156,6 +182,19 @@ func (h *Host) confine(out *output) error {
 		return err
 	}
 	return h.noteNarrowed(out, wide, wanted.ACL)
+}
+
+// explainClosing returns the Remark for an output that loses readers, or "" if that is as expected.
+func (h *Host) explainClosing(out *output, bystander string) string {
+	if bystander != "" {
+		return fmt.Sprintf("%q is closed to users who cannot read %q, which the call has read; to open it, %s",
+			out.name(), bystander, h.advisePublishing(out))
+	}
+	if !out.isFresh || h.hasReadEarlier(out) {
+		return fmt.Sprintf("%q now has data of a private file, and stays closed to users who cannot read that; to open it, %s",
+			out.name(), h.advisePublishing(out))
+	}
+	return ""
 }
 
 func (h *Host) advisePublishing(out *output) string {

@@ -131,6 +131,9 @@ func (h *Host) NoteRead(f wake.HostFile, name string) error {
 // time of the open, since the call may have moved or removed the file by now.
 func (f *File) noteRead() error {
 	h, in, ino := f.h, &f.h.inputs, f.f.Ino()
+	if f.out != nil && f.out.isFresh {
+		f.out.isReadBack = true
+	}
 	if f.trail == nil { // the read is noted already, or the handle has created the file
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// outputs is the record of the files that a call writes, for finish and AddsUp. The budget of
+// outputs is the record of the files that a call writes, for finish and Effect. The budget of
 // operations bounds its size.
 type outputs struct {
 	list  []*output
@@ -22,7 +22,9 @@ type outputs struct {
 	// it, each with the sources of that output.
 	rewritten map[string][]string
 	moves     []move // of the files that keep their content
-	remark    string // see Remark
+	// mayExportState is set by finish; see formerReaders.
+	mayExportState bool
+	remark         string // see Remark
 }
 
 // A move is the rename of a regular file.

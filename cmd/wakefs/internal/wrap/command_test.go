@@ -136,7 +136,7 @@ func TestExistingTemporaryFileIsNamed(t *testing.T) {
 
 func TestComputedProgramIsNoSurprise(t *testing.T) {
 	dir := project(t, map[string]string{"bin/perl": "#!/bin/sh\n", "a.sh": "p=$(echo pe)\n${p}rl $1", "b.sh": "wc $1"})
-	t.Setenv("PATH", dir+"/bin:"+strings.Join(defaultPath, ":")) // only perl differs from the sandbox's
+	t.Setenv("PATH", dir+"/bin:"+strings.Join(defaultPath, ":")) // only perl differs
 
 	if f := compiled(t, options("sh", "a.sh", "{file}")); len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0], "bin/perl") {
 		t.Errorf("a.sh has the warnings %q", f.Warnings)
