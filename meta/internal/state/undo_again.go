@@ -52,9 +52,13 @@ func (u *txUndo) queueAgain(h *Hold, op *fs.Undo, r *fs.OpResult) error {
 
 	hasLetters := h.Letters != 0 && u.revised()
 	for i, c := range h.Calls {
+		if c.Event.Path, err = u.pathOfInput(trigger, &c); err != nil {
+			return err
+		}
+
 		var id fs.InvocationID
 		if hasLetters {
-			id, err = u.replaceLetter(h.Letters+fs.InvocationID(i), slices.Contains(op.Skip, c.ID))
+			id, err = u.replaceLetter(h.Letters+fs.InvocationID(i), c.Event.Path, slices.Contains(op.Skip, c.ID))
 		} else {
 			id, err = u.queueUnlessOver(trigger, &c, !op.Replay)
 		}
@@ -73,6 +77,36 @@ func (u *txUndo) queueAgain(h *Hold, op *fs.Undo, r *fs.OpResult) error {
 	return nil
 }
 
+// pathOfInput returns the path for which a call is repeated. That is its event's, unless the file
+// has been renamed, and the call has spared it the arrival under its new name (outcome_once.go).
+func (u *txUndo) pathOfInput(trigger string, c *Call) (string, error) {
+	e, w := &c.Event, u.m.triggers.named(trigger)
+	list, err := getOutcomes(u.v, e.Ino)
+	wasSpared := slices.ContainsFunc(list, func(o outcome) bool {
+		return o.ledger == o.ledger.main() && o.call == c.ID && o.marks&markSkippedAgain != 0
+	})
+	if err != nil || !wasSpared || w == nil {
+		return e.Path, err
+	}
+	if _, atPath, err := entryAt(u.v, e.Path); err != nil || atPath == e.Ino {
+		return e.Path, err
+	}
+	n, err := u.queue.fileOf(e)
+	if err != nil || n == nil || n.Nlink == 0 {
+		return e.Path, err
+	}
+
+	now := e.Path
+	err = u.eachPath(n, maxEventLinks, func(p string) error {
+		visible, err := u.ownerSees(w, p)
+		if visible && w.selects(n, p) && u.revised() {
+			now = p
+		}
+		return err
+	})
+	return now, err
+}
+
 // queueUnlessOver queues the event of a call anew, unless a person has dismissed its file, or a
 // later delivery or call has superseded it.
 func (u *txUndo) queueUnlessOver(trigger string, c *Call, asJob bool) (fs.InvocationID, error) {
@@ -86,15 +120,16 @@ func (u *txUndo) queueUnlessOver(trigger string, c *Call, asJob bool) (fs.Invoca
 	return u.queueAnew(trigger, c.Event, asJob, c.ID+1)
 }
 
-// replaceLetter queues the event of a dead letter anew, unless skip is set, and drops the letter. A
-// letter that has been retried or dropped needs nothing, and one whose file is gone stays.
-func (u *txUndo) replaceLetter(letter fs.InvocationID, skip bool) (queued fs.InvocationID, err error) {
+// replaceLetter queues the event of a dead letter anew for a path, unless skip is set, and drops
+// the letter. One that has been retried or dropped needs nothing, and one whose file is gone stays.
+func (u *txUndo) replaceLetter(letter fs.InvocationID, p string, skip bool) (queued fs.InvocationID, err error) {
 	var inv fs.Invocation
 	if ok, err := load(u.v, key1(nil, tagLetter, letter), inv.Decode); err != nil || !ok {
 		return 0, err
 	}
 
 	if !skip {
+		inv.Event.Path = p
 		queued, err = u.queueAnew(inv.Trigger, inv.Event, false, 0)
 		if err != nil || queued == 0 {
 			return 0, err
