@@ -482,7 +482,7 @@ type Requeue struct {
 	// The rest is for Drop by the dispatcher. Only the metadata can tell whether a version is lost,
 	// and can store its dead letter in the Tx that drops its event; see StageLost.
 
-	// Overtaken says that the file has changed, or has left its path, before the call.
+	// Overtaken says that the file has changed, or has left its path, before a call succeeded.
 	Overtaken bool
 	// Successor is a later arrival at the same path, or 0.
 	Successor InvocationID

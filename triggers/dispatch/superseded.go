@@ -14,7 +14,8 @@ import (
 
 // The dead letter of a file's content is superseded once the function has succeeded with a later
 // content of that path, as when an upload broke off and was repeated. A retry would only handle
-// that again. The same holds for a file that has succeeded under a new name.
+// that again. The same holds for a file that has succeeded under a new name. If the function
+// consumes its files, the metadata replaces the letter by that of a lost version (fs.StageLost).
 
 // letterIndex finds dead letters by path and by inode. It may list some that have been retried or
 // dropped. The zero value is empty.
@@ -166,11 +167,16 @@ func (d *Dispatcher) dropSuperseded(ctx context.Context, call []fs.Invocation, t
 			case err != nil || !isOver:
 			case old.Event.Path != call[i].Event.Path && d.isStillAtItsPath(ctx, &old): // another hard link
 				d.letters.add([]fs.Invocation{old})
-			case d.drop(ctx, []fs.Invocation{old}) == nil:
+			case d.requeue(ctx, dropOfLetter(&old)) == nil:
 				d.recordDropped(&old, t, fmt.Sprintf("invocation %d %s", call[i].ID, how))
 			}
 		}
 	}
+}
+
+// dropOfLetter returns the operation that drops a dead letter whose file has changed or gone.
+func dropOfLetter(letter *fs.Invocation) *fs.Requeue {
+	return &fs.Requeue{IDs: []fs.InvocationID{letter.ID}, Drop: true, Overtaken: true}
 }
 
 // isStillAtItsPath reports whether the file of a letter has, or may have, the letter's path.

@@ -145,7 +145,7 @@ func (d *Dispatcher) reviewFailed(ctx context.Context, letter *fs.Invocation) er
 }
 
 func (d *Dispatcher) dropLetter(ctx context.Context, letter *fs.Invocation, reason string) error {
-	tx := &fs.Tx{Time: d.o.Clock(), Ops: []fs.Op{&fs.Requeue{IDs: []fs.InvocationID{letter.ID}, Drop: true}}}
+	tx := &fs.Tx{Time: d.o.Clock(), Ops: []fs.Op{dropOfLetter(letter)}}
 	res, err := d.o.Meta.Propose(ctx, tx, fs.Accepted)
 	if err != nil {
 		return err

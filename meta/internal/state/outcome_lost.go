@@ -23,6 +23,9 @@ import (
 //
 // The same holds for the mates that the file had at its arrival, if they are overwritten.
 //
+// The dead letter of a failed call stands for its version too. That version is lost if it has
+// been overwritten when the letter ends: nothing tells a correction from the next delivery.
+//
 // A lost version becomes a dead letter with fs.StageLost if the function consumes its files. Its
 // calls show that. Until the first call of a version has, the loss waits in a note, unless the
 // function declares enough (fs.Requeue.MayConsume).
@@ -110,6 +113,7 @@ func (ev *txEvents) announceMates(w *subscriber, head string) (string, error) {
 func (t *txn) lostMates(head *fs.Invocation) (list []fs.Invocation, err error) {
 	for d := (fs.Decoder{B: []byte(head.Announced.Mates)}); len(d.B) > 0; {
 		mate := fs.Invocation{ID: head.ID, Trigger: head.Trigger, Event: fs.Event{Type: fs.EventArrive, Time: head.Event.Time}}
+		mate.Attempt, mate.Dead = head.Attempt, head.Dead
 		e, a := &mate.Event, &mate.Announced
 		e.Path, e.Ino, e.Size, e.Mode = d.String(), fs.Ino(d.Uint()), d.Int(), fs.ModeRegular
 		*a = fs.Announced{Content: fs.Version(d.Uint()), Overwritten: fs.Version(d.Uint()), Tx: head.Announced.Tx, Whole: true}
@@ -142,18 +146,29 @@ func (t *txn) noteDestroyed(n *inode, isReplaced bool) error {
 	})
 }
 
-// editAnnounced stores each waiting arrival that the index has for a file, if edit reports a
-// change.
+// editAnnounced stores each arrival that the index has for a file, if edit reports a change.
 func (t *txn) editAnnounced(file fs.Ino, edit func(*fs.Invocation) (changed bool)) error {
 	ids, err := t.queue.followersOf(file)
 	for i := 0; i < len(ids) && err == nil; i++ {
 		var inv fs.Invocation
-		key := key1(nil, tagInvocation, ids[i])
-		if _, err = load(t.v, key, inv.Decode); inv.Announced.Indexed && edit(&inv) {
+		var key []byte
+		if key, err = t.loadQueued(ids[i], &inv); inv.Announced.Indexed && edit(&inv) {
 			t.v.Set(key, inv.Append(nil))
 		}
 	}
 	return err
+}
+
+// loadQueued reads a pending invocation or a dead letter, if there is one, and returns its key.
+func (t *txn) loadQueued(id fs.InvocationID, inv *fs.Invocation) (key []byte, err error) {
+	key = key1(nil, tagInvocation, id)
+	if found, err := load(t.v, key, inv.Decode); found || err != nil {
+		return key, err
+	}
+
+	key = key1(nil, tagLetter, id)
+	_, err = load(t.v, key, inv.Decode)
+	return key, err
 }
 
 // hasVersionOf reports whether n, the file of an arrival, still has a name and all bytes of the
@@ -162,11 +177,15 @@ func hasVersionOf(n *inode, inv *fs.Invocation) bool {
 	return n.Nlink > 0 && n.Overwritten <= inv.Announced.Overwritten
 }
 
-// noteLoss implements fs.Requeue.Overtaken for one invocation, which is still in the queue.
+// noteLoss implements fs.Requeue.Overtaken for one invocation, which is still in the queue. It does
+// the same for a dead letter that is retried, whose call will get the later version.
 func (t *txn) noteLoss(op *fs.Requeue, id fs.InvocationID) error {
 	var inv fs.Invocation
-	if _, err := load(t.v, key1(nil, tagInvocation, id), inv.Decode); err != nil {
+	if _, err := t.loadQueued(id, &inv); err != nil {
 		return err
+	}
+	if (inv.Dead && inv.Stage() != fs.StageFailed) || (!inv.Dead && !op.Drop) {
+		return nil
 	}
 	w, e := t.m.triggers.named(inv.Trigger), &inv.Event
 	// A person has seen the file of a letter that is retried.
@@ -234,8 +253,10 @@ func (t *txn) describeLoss(w *subscriber, s *stats, inv *fs.Invocation, successo
 		return "", err
 	}
 
-	switch {
-	case n != nil && hasVersionOf(n, inv):
+	switch isKept := n != nil && hasVersionOf(n, inv); {
+	case isKept && inv.Dead: // whoever has moved a failed file has dealt with it
+		return "", nil
+	case isKept:
 		return t.describeMove(w, n)
 	case inv.Event.IsFolderArrival():
 		return "", nil
@@ -246,7 +267,10 @@ func (t *txn) describeLoss(w *subscriber, s *stats, inv *fs.Invocation, successo
 		}
 	}
 
-	const lead = "this version was overwritten before its call; "
+	lead := "this version was overwritten before its call; "
+	if inv.Attempt > 0 {
+		lead = "this version was overwritten after its call had failed; dismiss it if the later one is its correction; "
+	}
 	kept, err := t.trashPathOf(inv)
 	if kept == "" {
 		return lead + "the trash does not have it, but a snapshot may", err
@@ -262,6 +286,9 @@ func (t *txn) isAccountedFor(s *stats, inv *fs.Invocation, n *inode) (bool, erro
 	return slices.ContainsFunc(list, func(o outcome) bool {
 		if o.ledger == s.id.losses() {
 			return o.overwritten == a.Overwritten && (a.Content <= o.covers || inv.Event.IsFolderArrival())
+		}
+		if inv.Dead { // a call that had handled its bytes would have ended the letter
+			return false
 		}
 
 		isOfLaterBytes := n != nil && n.Overwritten > a.Overwritten && o.covers >= n.Overwritten
@@ -401,7 +428,7 @@ func (t *txn) accountFor(s *stats, inv *fs.Invocation, letter fs.InvocationID) e
 	return nil
 }
 
-// withdrawAnnouncements lets no other waiting arrival stand for the bytes of a lost version.
+// withdrawAnnouncements lets no other arrival stand for the bytes of a lost version.
 func (t *txn) withdrawAnnouncements(lost *fs.Invocation) error {
 	return t.editAnnounced(lost.Event.Ino, func(inv *fs.Invocation) bool {
 		isSame := inv.Trigger == lost.Trigger && inv.Announced.Overwritten == lost.Announced.Overwritten

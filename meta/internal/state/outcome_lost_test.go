@@ -246,3 +246,70 @@ func TestHowTheAlarmOfALostVersionEnds(t *testing.T) {
 	c.wantStates("f", "/in/a:done /in/returned:done /out/c:skipped(dropped)")
 	c.wantLost("")
 }
+
+func TestWhichFailedVersionsAreLost(t *testing.T) {
+	overwrite := func(c *clerk) { c.send("/in/a", "tuesday") }
+
+	for name, test := range map[string]struct {
+		change func(*clerk) // after the call for "monday" at /in/a has failed
+		want   string
+	}{
+		"overwritten": {overwrite, "monday"},
+		"replaced":    {func(c *clerk) { c.replace("/in/a", "tuesday") }, "monday"},
+		"extended":    {func(c *clerk) { c.extend("/in/a", "!") }, ""},
+		"renamed":     {func(c *clerk) { c.move("/in/a", "/in/b") }, ""},
+		"deleted":     {func(c *clerk) { c.do(c.removeOp("/in/a")) }, ""},
+	} {
+		for function, is := range map[string]struct{ addsUp, removes bool }{
+			"books": {true, false}, "removes": {false, true}, "converts": {},
+		} {
+			for _, then := range []string{"waits", "is superseded", "is retried"} {
+				t.Run(name+"/"+function+"/"+then, func(t *testing.T) {
+					c := newClerk(t, readyBelowIn(0))
+					c.addsUp, c.removes = is.addsUp, is.removes
+					c.send("/in/a", "monday")
+					failed := []fs.InvocationID{c.waiting()[0].ID}
+					c.do(&fs.Fail{ID: failed[0], Dead: then != "waits", Report: fs.Report{Error: "no rates", Stage: fs.StageFailed}})
+
+					test.change(c)
+					if then == "is retried" {
+						c.do(&fs.Requeue{IDs: failed})
+					}
+					c.work()
+					c.reapAll()
+					c.do(&fs.Requeue{IDs: failed, Drop: true, Overtaken: true})
+
+					if is.addsUp || is.removes {
+						c.wantLost(test.want)
+					} else {
+						c.wantLost("")
+					}
+					for _, letter := range c.letters() {
+						if !strings.Contains(letter.Error, "correction") {
+							t.Errorf("the letter says: %s", letter.Error)
+						}
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestCorrectionOfARejectedOrMovedFileLosesNothing(t *testing.T) {
+	c := newClerk(t, readyBelowIn(0))
+	c.send("/in/rejected", "monday")
+	c.send("/in/failed", "monday")
+	both := c.waiting()
+	rejection := c.tx(&fs.Ack{ID: both[0].ID, Report: fs.Report{Error: "no total"}})
+	rejection.Chain = []string{"f"}
+	_, err := c.apply(rejection)
+	c.must(err)
+	c.do(&fs.Fail{ID: both[1].ID, Dead: true, Report: fs.Report{Error: "no total", Stage: fs.StageFailed}})
+
+	c.move("/in/failed", "/out/failed")
+	c.send("/in/rejected", "corrected")
+	c.send("/in/failed", "corrected")
+	c.wantCalls("/in/rejected /in/failed")
+	c.do(&fs.Requeue{IDs: []fs.InvocationID{both[1].ID}, Drop: true, Overtaken: true})
+	c.wantLost("")
+}

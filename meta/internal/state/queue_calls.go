@@ -27,7 +27,8 @@ func (t *txn) setTrigger(op *fs.SetTrigger) error {
 }
 
 func (t *txn) requeue(op *fs.Requeue, r *fs.OpResult) error {
-	for i := 0; op.Drop && op.Overtaken && i < len(op.IDs); i++ {
+	isRetry := !op.Drop && op.To == ""
+	for i := 0; (isRetry || (op.Drop && op.Overtaken)) && i < len(op.IDs); i++ {
 		if err := t.noteLoss(op, op.IDs[i]); err != nil {
 			return err
 		}
