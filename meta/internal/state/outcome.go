@@ -268,8 +268,12 @@ func (q *txQueue) amend(trigger string, n *inode, p string, change func(*outcome
 	if last := list.of(s.id, n, link); last != nil {
 		o = *last
 	}
+	before := o
 	change(&o)
 	o.ledger, o.link = s.id, link
+	if o.covers != before.covers && !before.coversContent(n) {
+		list = q.keepEarlier(trigger, list, n, before)
+	}
 
 	list = slices.DeleteFunc(list, func(x outcome) bool { return x.ledger == s.id && (x.link == link || !n.hasLinks()) })
 	if len(list) >= pruneFrom {

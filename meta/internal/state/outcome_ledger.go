@@ -47,16 +47,18 @@ type ledger struct {
 // A ledgerID stays the same when its function is renamed.
 type ledgerID uint64
 
-// Two side ledgers have the entries that give no file a state: that a call has used a file as a
-// part of a unit, and that a version of a file was lost.
+// Three side ledgers have the entries that give no file a state: that a call has used a file as a
+// part of a unit, that a version of a file was lost, and that an earlier version was handled once.
 const (
 	partsBit ledgerID = 1 << (ledgerBits + iota)
 	lossesBit
+	earlierBit
 )
 
-func (id ledgerID) parts() ledgerID  { return id | partsBit }
-func (id ledgerID) losses() ledgerID { return id | lossesBit }
-func (id ledgerID) main() ledgerID   { return id &^ (partsBit | lossesBit) }
+func (id ledgerID) parts() ledgerID   { return id | partsBit }
+func (id ledgerID) losses() ledgerID  { return id | lossesBit }
+func (id ledgerID) earlier() ledgerID { return id | earlierBit }
+func (id ledgerID) main() ledgerID    { return id &^ (partsBit | lossesBit | earlierBit) }
 
 // maxClockError is by how much the clock of a mount may be fast.
 const maxClockError = int64(24 * time.Hour)

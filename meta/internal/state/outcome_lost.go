@@ -269,7 +269,7 @@ func (t *txn) describeLoss(w *subscriber, s *stats, inv *fs.Invocation, successo
 
 	lead := "this version was overwritten before its call; "
 	if inv.Attempt > 0 {
-		lead = "this version was overwritten after its call had failed; dismiss it if the later one is its correction; "
+		lead = "this version was overwritten after its call had failed; drop it if the later one is its correction; "
 	}
 	kept, err := t.trashPathOf(inv)
 	if kept == "" {
@@ -287,7 +287,8 @@ func (t *txn) isAccountedFor(s *stats, inv *fs.Invocation, n *inode) (bool, erro
 		if o.ledger == s.id.losses() {
 			return o.overwritten == a.Overwritten && (a.Content <= o.covers || inv.Event.IsFolderArrival())
 		}
-		if inv.Dead { // a call that had handled its bytes would have ended the letter
+		// A call that had handled the bytes of a dead letter would have ended that.
+		if inv.Dead || o.ledger == s.id.earlier() {
 			return false
 		}
 

@@ -23,7 +23,12 @@ func (o *outcome) isSuccessWith(n *inode) bool {
 
 // isOnce reports whether the call of an entry must not be repeated for the present content of n.
 func (o *outcome) isOnce(w *subscriber, n *inode) bool {
-	return (w.once || o.marks&markAddsUp != 0) && o.isSuccessWith(n)
+	return o.isUnrepeatable(w) && o.coversContent(n)
+}
+
+// isUnrepeatable is isOnce for the content that the entry is about.
+func (o *outcome) isUnrepeatable(w *subscriber) bool {
+	return (w.once || o.marks&markAddsUp != 0) && o.verdict == verdictDone && !o.undone
 }
 
 // once returns such an entry of a ledger, for any name of n, or nil.

@@ -424,3 +424,45 @@ func TestUndoneCallIsRepeatedForARenamedFile(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichVersionsThatAnUndoRestoresRun(t *testing.T) {
+	for name, test := range map[string]struct {
+		converter bool
+		versions  string // those with ! get their calls
+		undone    int
+		want      string
+	}{
+		"both were booked":     {versions: "monday! mistake!", undone: 1},
+		"the mistake waits":    {versions: "monday! mistake", undone: 1},
+		"two mistakes":         {versions: "monday! mistake! another!", undone: 2},
+		"it had no call":       {versions: "monday mistake!", undone: 1, want: "/in/a"},
+		"only those around it": {versions: "sunday! monday mistake!", undone: 1, want: "/in/a"},
+		"both were converted":  {converter: true, versions: "monday! mistake!", undone: 1, want: "/in/a"},
+		"after many others":    {versions: "a! b! c! d! e! monday! mistake!", undone: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newClerk(t, readyBelowIn(0))
+			c.addsUp = !test.converter
+			var records []fs.TxNum // of the truncations
+			for version := range strings.FieldsSeq(test.versions) {
+				c.send("/in/a", version)
+				records = append(records, c.history().TxNum-1)
+				if strings.HasSuffix(version, "!") {
+					c.wantCalls("/in/a")
+				}
+			}
+
+			for _, record := range slices.Backward(records[len(records)-test.undone:]) {
+				c.do(&fs.Undo{Record: record, Force: true})
+			}
+			versions := strings.Fields(test.versions)
+			if got, want := c.contentAt("/in/a"), versions[len(versions)-1-test.undone]; got != want {
+				t.Fatalf("the file has %q, want %q", got, want)
+			}
+			c.wantCalls(test.want)
+
+			c.send("/in/a", "friday")
+			c.wantCalls("/in/a")
+		})
+	}
+}

@@ -63,6 +63,63 @@ func (t *txn) renewOutcomes(n, old *inode) error {
 	})
 }
 
+// maxEarlier is how many handled versions of a file are remembered beside the last one.
+const maxEarlier = 4
+
+// keepEarlier adds the record o of an overwritten version to the outcomes of n, if its call must
+// not be repeated when an undo restores that version.
+func (q *txQueue) keepEarlier(trigger string, list outcomes, n *inode, o outcome) outcomes {
+	w := q.m.named(trigger)
+	if w == nil || w.hasParts() || !n.IsRegular() || !o.isUnrepeatable(w) {
+		return list
+	}
+
+	o.ledger, o.aside, o.sentTo = o.ledger.earlier(), 0, ""
+	if list.count(o.ledger) >= maxEarlier {
+		oldest := slices.IndexFunc(list, func(x outcome) bool { return x.ledger == o.ledger })
+		list = slices.Delete(list, oldest, oldest+1)
+	}
+	return append(list, o)
+}
+
+// restoreSuccesses gives a file whose overwriting is undone the records of the restored version
+// old, for the functions that handle it once. The undo of a function's own call is recordUndone's.
+func (u *txUndo) restoreSuccesses(n, old *inode) error {
+	if !n.IsRegular() || !n.data || u.replay {
+		return nil
+	}
+	list, err := getOutcomes(u.v, n.Ino)
+	if err != nil {
+		return err
+	}
+
+	for i := 0; i < len(u.m.triggers.list) && len(list) > 0; i++ {
+		w := &u.m.triggers.list[i]
+		s, err := u.queue.stat(w.name)
+		if err != nil {
+			return err
+		}
+		if s == nil || w.hasParts() || w.name == u.root.trigger {
+			continue
+		}
+
+		at := slices.IndexFunc(list, func(o outcome) bool {
+			return (o.ledger == s.id || o.ledger == s.id.earlier()) && o.isOnce(w, old) && o.covers <= old.Version
+		})
+		if at < 0 {
+			continue
+		}
+		err = u.queue.amend(w.name, n, "/", func(o *outcome) {
+			*o = list[at]
+			o.covers = n.DataVersion
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // inheritSuccesses lets a clone that completes a copy of a deleted file count as that file, for the
 // functions that handle it once. The console restores files in this way.
 func (t *txn) inheritSuccesses(op *fs.Clone, src, dst *inode) error {

@@ -775,10 +775,12 @@ func (u *txUndo) revert(v *reversal) error {
 	if err := u.renewMark(n, old); err != nil {
 		return err
 	}
-	if !v.wasEdited {
-		if err := u.renewOutcomes(n, old); err != nil {
-			return err
-		}
+	renew := u.renewOutcomes
+	if v.wasEdited {
+		renew = u.restoreSuccesses
+	}
+	if err := renew(n, old); err != nil {
+		return err
 	}
 	if v.off > 0 {
 		n.heldBy = n.restore.began
