@@ -489,6 +489,9 @@ type Requeue struct {
 	// MayConsume says that the function declares that it books, sends or moves its files. That
 	// counts until a call of its version has shown what it does.
 	MayConsume bool
+	// MaySend says that the function may use the network. A call that was cut off leaves no trace in
+	// the metadata, but may have sent the version.
+	MaySend bool
 }
 
 // Enqueue creates an invocation with the given Event, without a change to a file. With Due it is

@@ -520,7 +520,7 @@ func (o *Requeue) append(b []byte) []byte {
 		b = AppendUint(b, o.IDs[i])
 	}
 	b = AppendBool(b, o.Drop)
-	hasLoss := o.Overtaken || o.Successor != 0 || o.MayConsume
+	hasLoss := o.Overtaken || o.Successor != 0 || o.MayConsume || o.MaySend
 	if o.To != "" || o.Skip != 0 || hasLoss {
 		b = AppendBytes(b, o.To)
 	}
@@ -529,6 +529,7 @@ func (o *Requeue) append(b []byte) []byte {
 	}
 	if hasLoss {
 		b = AppendBool(AppendUint(AppendBool(b, o.Overtaken), o.Successor), o.MayConsume)
+		b = AppendBool(b, o.MaySend)
 	}
 	return b
 }
@@ -548,6 +549,7 @@ func (o *Requeue) decode(d *Decoder) {
 		o.Skip = Skip(d.Uint())
 	}
 	o.Overtaken, o.Successor, o.MayConsume = d.Bool(), InvocationID(d.Uint()), d.Bool()
+	o.MaySend = d.Bool()
 }
 
 // Code implements Op.

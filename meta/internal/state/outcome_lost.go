@@ -211,7 +211,7 @@ func (t *txn) noteLoss(op *fs.Requeue, id fs.InvocationID) error {
 		if v.Event.Path != e.Path {
 			successor = 0 // that is the head's
 		}
-		if v.Error, err = t.describeLoss(w, s, v, successor); err == nil && v.Error != "" {
+		if v.Error, err = t.describeLoss(w, s, v, successor, op.MaySend); err == nil && v.Error != "" {
 			err = t.storeLoss(s, v, consumes)
 		}
 	}
@@ -244,7 +244,7 @@ func (w *subscriber) wantsReady(e *fs.Event) bool {
 }
 
 // describeLoss says what has become of the version of an arrival, or returns "" unless it is lost.
-func (t *txn) describeLoss(w *subscriber, s *stats, inv *fs.Invocation, successor fs.InvocationID) (string, error) {
+func (t *txn) describeLoss(w *subscriber, s *stats, inv *fs.Invocation, successor fs.InvocationID, maySend bool) (string, error) {
 	n, err := t.queue.fileOf(&inv.Event)
 	if err != nil {
 		return "", err
@@ -270,6 +270,8 @@ func (t *txn) describeLoss(w *subscriber, s *stats, inv *fs.Invocation, successo
 	lead := "this version was overwritten before its call; "
 	if inv.Attempt > 0 {
 		lead = "this version was overwritten after its call had failed; drop it if the later one is its correction; "
+	} else if maySend {
+		lead = "this version was overwritten before or during its call, so ask the receiver whether it has been sent; "
 	}
 	kept, err := t.trashPathOf(inv)
 	if kept == "" {

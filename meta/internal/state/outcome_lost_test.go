@@ -313,3 +313,17 @@ func TestCorrectionOfARejectedOrMovedFileLosesNothing(t *testing.T) {
 	c.do(&fs.Requeue{IDs: []fs.InvocationID{both[1].ID}, Drop: true, Overtaken: true})
 	c.wantLost("")
 }
+
+func TestLetterSaysThatAVersionMayHaveBeenSent(t *testing.T) {
+	for _, maySend := range []bool{false, true} {
+		c := newClerk(t, readyBelowIn(0))
+		c.send("/in/a", "monday")
+		c.send("/in/a", "tuesday")
+		c.do(&fs.Requeue{IDs: []fs.InvocationID{c.waiting()[0].ID}, Drop: true, Overtaken: true, MayConsume: true, MaySend: maySend})
+
+		c.wantLost("monday")
+		if text := c.letters()[0].Error; strings.Contains(text, "ask the receiver") != maySend {
+			t.Errorf("with MaySend %v, the letter says: %s", maySend, text)
+		}
+	}
+}

@@ -189,6 +189,7 @@ func (v *Verdict) Drop(spec *script.Spec) *fs.Requeue {
 	return &fs.Requeue{
 		IDs: []fs.InvocationID{v.Inv.ID}, Drop: true, Skip: v.Skip,
 		Overtaken: v.Overtaken, Successor: v.Successor, MayConsume: v.Overtaken && mayConsume(spec),
+		MaySend: v.Overtaken && len(spec.HTTP)+len(spec.TCP) > 0,
 	}
 }
 
