@@ -184,7 +184,8 @@ func (t *txn) noteLoss(op *fs.Requeue, id fs.InvocationID) error {
 	if _, err := t.loadQueued(id, &inv); err != nil {
 		return err
 	}
-	if (inv.Dead && inv.Stage() != fs.StageFailed) || (!inv.Dead && !op.Drop) {
+	isFailedVersion := inv.Dead && inv.Stage() == fs.StageFailed && inv.Announced.Whole
+	if !isFailedVersion && (inv.Dead || !op.Drop) {
 		return nil
 	}
 	w, e := t.m.triggers.named(inv.Trigger), &inv.Event
@@ -213,6 +214,8 @@ func (t *txn) noteLoss(op *fs.Requeue, id fs.InvocationID) error {
 		}
 		if v.Error, err = t.describeLoss(w, s, v, successor, op.MaySend); err == nil && v.Error != "" {
 			err = t.storeLoss(s, v, consumes)
+		} else if i == 0 && isFailedVersion { // a new mate for the same head is a correction
+			break
 		}
 	}
 	return err

@@ -327,3 +327,20 @@ func TestLetterSaysThatAVersionMayHaveBeenSent(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichPartsOfAFailedPairAreLost(t *testing.T) {
+	for again, want := range map[string]string{"/in/a.xml": "", "/in/a.csv /in/a.xml": "mate head"} {
+		c := newClerk(t, fs.Match{Events: readyEvents, Globs: []string{"/in/*.csv"}, Needs: []string{"{stem}.xml"}})
+		c.send("/in/a.xml", "mate")
+		c.send("/in/a.csv", "head")
+		failed := []fs.InvocationID{c.waiting()[0].ID}
+		c.do(&fs.Fail{ID: failed[0], Dead: true, Report: fs.Report{Error: "no rates", Stage: fs.StageFailed}})
+
+		for p := range strings.FieldsSeq(again) {
+			c.send(p, "tuesday")
+		}
+		c.wantCalls("/in/a.csv")
+		c.do(&fs.Requeue{IDs: failed, Drop: true, Overtaken: true})
+		c.wantLost(want)
+	}
+}
