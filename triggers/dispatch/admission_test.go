@@ -193,7 +193,12 @@ func TestReadySparesGuards(t *testing.T) {
 						tt.change(s)
 					}
 					s.wantCollected(tt.want...)
-					s.wantStats("f", uint64(len(tt.want)), 0, 0, 0)
+
+					lost := uint64(0)
+					if name == "replaced" { // the function appends, and has missed the first version
+						lost = 1
+					}
+					s.wantStats("f", uint64(len(tt.want)), 0, lost, 0)
 				})
 			})
 		}
