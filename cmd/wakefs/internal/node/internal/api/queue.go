@@ -249,12 +249,13 @@ func (h *triggerHandlers) awaitIdle(ctx context.Context, q admin.WaitRequest) (e
 	closing := closingFiles{}
 	for idle := 0; idle < 2; {
 		var now string
-		// keep the previous result if the timeout interrupted this poll
-		if now, err = h.busyWith(ctx, &q, closing); err == nil || busy == "" {
+		now, err = h.busyWith(ctx, &q, closing)
+		// A timeout names the last work, also if it interrupts a poll or follows an idle one.
+		if now != "" && (err == nil || busy == "") {
 			busy = now
 		}
 		if err == nil {
-			if busy == "" {
+			if now == "" {
 				idle++
 			} else {
 				idle = 0
