@@ -55,7 +55,9 @@ COMPUTE := crypto/ecdh $(addprefix crypto/internal/fips140/,edwards25519/... mlk
   $(addprefix github.com/cockroachdb/pebble/v2/,sstable/colblk internal/compact internal/invalidating)
 # Reports of races need no debug information.
 RACE := -race -gcflags=all=-dwarf=false $(foreach p,$(COMPUTE),'-gcflags=$(p)=-dwarf=false -race=false')
-RACE_TEST = $(PLAIN_NODES) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS)
+# Without instrumentation, the compiler would call allocators that the detector does not see.
+RACE_ENV := CGO_ENABLED=1 GOEXPERIMENT=nosizespecializedmalloc
+RACE_TEST = $(PLAIN_NODES) $(TEST) --raw-command -- env $(RACE_ENV) $(GO) test -json $(RACE) $(TEST_FLAGS)
 # Tests that are too long for `make test-all`, or need an idle machine, have a build tag.
 # The last -tags wins, so these repeat the one above.
 ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints,kubernetes,images,mounts,libraries,wide,release,limits,lint
@@ -250,12 +252,12 @@ test-sim: ## whole clusters in virtual time, with faults and an operator: named 
 
 .PHONY: test-e2e
 test-e2e: deps gcc programs build ## the end-to-end tests that make test leaves out, or runs without the race detector
-	CGO_ENABLED=1 $(GO) build $(TOOLS) $(RACE) -ldflags=-w -o bin/wakefs-race ./cmd/wakefs
+	$(RACE_ENV) $(GO) build $(TOOLS) $(RACE) -ldflags=-w -o bin/wakefs-race ./cmd/wakefs
 	$(PROGRAMS) WAKEFS_E2E=others $(TEST) -- $(TEST_FLAGS) -timeout 40m -parallel 6 $(E2E)
 
 .PHONY: race
 race: gcc ## all tests with the race detector (PACKAGES=./meta: only those)
-	CGO_ENABLED=1 $(GO) test $(RACE) $(TEST_FLAGS) $(PACKAGES)
+	$(RACE_ENV) $(GO) test $(RACE) $(TEST_FLAGS) $(PACKAGES)
 
 .PHONY: lint
 lint: ## gofmt, our rules of style, go vet and staticcheck, also of tagged tests

@@ -34,7 +34,7 @@ NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/u
 .PHONY: race-all
 race-all: deps gcc programs build ## all packages with goroutines, and the simulation, under the race detector
 	$(RACE_TEST) -p $(AT_ONCE) $(call all-but,$(E2E) $(NO_RACE))
-	CGO_ENABLED=1 $(GO) test $(RACE) $(TEST_FLAGS) $(SIM)
+	$(RACE_ENV) $(GO) test $(RACE) $(TEST_FLAGS) $(SIM)
 
 .PHONY: seeds
 seeds: deps build ## each seeded unit test with 20 new seeds (SEEDS=N; PACKAGES=./meta: only those)
