@@ -36,9 +36,11 @@ func Serve(ctx context.Context, l net.Listener, cert *Certificate, h http.Handle
 	server := &http.Server{
 		Handler:        reportPanics(h, log),
 		MaxHeaderBytes: maxHeaders, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
-		MaxHeaderValueCount: maxHeaders,                                        // only their size counts: S3 has a header for each key of metadata
-		ErrorLog:            slog.NewLogLogger(log.Handler(), slog.LevelDebug), // mostly failed handshakes
-		BaseContext:         func(net.Listener) context.Context { return requests },
+		// Only their size counts, since S3 has a header for each key of metadata.
+		MaxHeaderValueCount: maxHeaders,
+
+		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug), // mostly failed handshakes
+		BaseContext: func(net.Listener) context.Context { return requests },
 		ConnState: func(_ net.Conn, state http.ConnState) {
 			if state == http.StateNew {
 				connections.Add(1)

@@ -170,6 +170,11 @@ func (h *local) Open(name string, flag wake.OpenFlag, perm fs.FileMode) (wake.Ho
 			how |= is
 		}
 	}
+	if flag&wake.OpenTrunc != 0 {
+		if err := separate(name); err != nil {
+			return nil, wake.Attr{}, translate(err)
+		}
+	}
 	fd, err := unix.Open(name, how, uint32(perm))
 	if err != nil {
 		return nil, wake.Attr{}, translate(err)
@@ -180,6 +185,20 @@ func (h *local) Open(name string, flag wake.OpenFlag, perm fs.FileMode) (wake.Ho
 		return nil, a, wake.ErrIsDir // Linux reports this on the first read
 	}
 	return localFile{os.NewFile(uintptr(fd), name)}, a, err
+}
+
+// separate is the step that a Host adds to open(2): it replaces a file that has other hard links.
+func separate(name string) error {
+	name, err := filepath.EvalSymlinks(name)
+	var st unix.Stat_t
+	if err != nil || unix.Stat(name, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG || st.Nlink < 2 {
+		return nil // the open reports any error
+	}
+
+	if err := unix.Unlink(name); err != nil {
+		return err
+	}
+	return unix.Mknod(name, st.Mode, 0)
 }
 
 type localFile struct{ f *os.File }

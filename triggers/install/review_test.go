@@ -56,7 +56,8 @@ var widenings = map[string][]struct{ old, next, wider string }{
 		{"allow read /in; allow write /out", "allow read /in /out/a", ""},
 		{"allow read /in", "allow read /in /inner", "reads /inner"},
 	},
-	"Write": {{"allow read /in", "allow write /in", "writes /in"}, {"allow write /", "allow write /in", ""}},
+	"Write":   {{"allow read /in", "allow write /in", "writes /in"}, {"allow write /", "allow write /in", ""}},
+	"Publish": {{"", "publish /out", "publishes /out"}, {"publish /out", "publish /out/a", ""}},
 	"HTTP": {
 		{"allow http https://*.a.org/x/", "allow http https://b.a.org:443/x/y https://*.c.a.org/x/", ""},
 		{"allow http https://a.org/x/", "allow http https://a.org/x", "requests https://a.org/x"},
@@ -89,7 +90,7 @@ var widenings = map[string][]struct{ old, next, wider string }{
 
 // noRights are the fields of Spec by which a function cannot reach anything new.
 var noRights = strings.Fields(`Name Version Module Build Params Files Budget Scratch Concurrency Limits Attempts Settle Batch BatchWait
-	Idle Order IgnoreOwn IgnoreHandled WaitsForServers Needs Scales Failures FromCommand Appends`)
+	Idle Order IgnoreOwn IgnoreHandled WaitsForServers Needs Scales Failures FromCommand Appends Overwrite`)
 
 func TestEveryFieldOfSpecIsClassified(t *testing.T) {
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[script.Spec]()) {

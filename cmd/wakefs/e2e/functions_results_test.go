@@ -15,7 +15,7 @@ func TestResultsGainNoReader(t *testing.T) {
 	testkit.NeedRoot(t)
 	const ada, bob = 1001, 1002
 	n := startNode(t)
-	n.script(`chmod 755 . ..; install -d -m 777 mnt/in; install -d -m 700 -o %d mnt/in/ada
+	n.script(`chmod 755 .; install -d -m 777 mnt/in; install -d -m 700 -o %d mnt/in/ada
 		echo 'cat "$(dirname "$1")"/*.csv >"$2/all.csv"; cat "$1" >"$2/$(basename "$1")"' >merge.sh`, ada)
 	n.inFolder(`wakefs function new merge --in /in --out /merged --match '*.csv' -- bash merge.sh {file} {out}
 		wakefs function new show --in /in --out /shown --match '*.csv' --publish --stdout '{out}/{name}' -- cat {file}
@@ -46,7 +46,7 @@ func TestResultsGainNoReader(t *testing.T) {
 func TestTableBesideTheScript(t *testing.T) {
 	testkit.NeedRoot(t)
 	n := startNode(t)
-	n.script(`chmod 755 . ..; mkdir mnt/in; echo 'cat "$1" >>table.csv; sort table.csv >"$2/all.csv"' >all.sh`)
+	n.script(`chmod 755 .; mkdir mnt/in; echo 'cat "$1" >>table.csv; sort table.csv >"$2/all.csv"' >all.sh`)
 	n.inFolder(`wakefs function new all --in /in --out /out --flat -- bash all.sh {file} {out}
 		wakefs function install ./all --allow --yes`)
 
@@ -90,7 +90,7 @@ func TestOpenResultShowsNoPrivateContent(t *testing.T) {
 		if err != nil { return err }
 		w.Write(data)
 		return w.Close()`))
-	n.script("chmod 755 . ..; mkdir mnt/in mnt/out; ln -s last mnt/out/link; echo public >mnt/in/a")
+	n.script("chmod 755 .; mkdir mnt/in mnt/out; ln -s last mnt/out/link; echo public >mnt/in/a")
 	n.expect("out/last", "public\n")
 
 	held, err := os.Open(n.path("out/last"))

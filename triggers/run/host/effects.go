@@ -17,9 +17,9 @@ type Effect uint8
 // files that go into it, so only a second call for the same result tells these two apart.
 const (
 	Repeats     Effect = iota // it would make the same changes again
-	LooksForOwn               // the call has found no earlier result with its file's name, and has made one
+	LooksForOwn               // the call has missed a result with its file's name, and has made one
 	RewritesOwn               // the call has read and rewritten such a result
-	AddsUp                    // the call has appended to a file, or has read and rewritten another file
+	AddsUp                    // the call has appended, or has read and rewritten another file
 )
 
 // Effect returns the effect of a call that has ended. A log in the function's own state does not
