@@ -174,6 +174,9 @@ const maxFailProposals = 3
 // applyFailure uses up an attempt of a call's events.
 func (d *Dispatcher) applyFailure(x *execution, decision *retry.Decision) (again []fs.Invocation) {
 	ctx, f, first := x.active.ctx, d.describeFailure(x, decision), x.call[0]
+	if f.dead { // a pass may see the letters before the proposal returns, and it may return an error
+		d.letters.add(x.call)
+	}
 
 	var err error
 	for range maxFailProposals {

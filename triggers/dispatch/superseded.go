@@ -44,6 +44,12 @@ func (x *letterIndex) open(trigger string) bool {
 	return true
 }
 
+func (x *letterIndex) close(trigger string) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	delete(x.byTrigger, trigger)
+}
+
 func (x *letterIndex) add(dead []fs.Invocation) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -109,7 +115,9 @@ func (x *letterIndex) forget(letters []fs.Invocation) {
 	for _, inv := range letters {
 		byPath := x.byTrigger[inv.Trigger]
 		for _, key := range keysOf(&inv) {
-			byPath[key] = slices.DeleteFunc(byPath[key], func(id fs.InvocationID) bool { return id == inv.ID })
+			if byPath != nil {
+				byPath[key] = slices.DeleteFunc(byPath[key], func(id fs.InvocationID) bool { return id == inv.ID })
+			}
 		}
 	}
 }
@@ -124,6 +132,9 @@ func (d *Dispatcher) indexLetters(ctx context.Context, trigger string) {
 	}
 	for after := fs.InvocationID(0); ; {
 		page, err := d.o.Meta.DeadLetters(ctx, trigger, after, registry.DropAtOnce)
+		if err != nil {
+			d.letters.close(trigger) // the next use reads them again
+		}
 		if err != nil || len(page) == 0 {
 			return
 		}
