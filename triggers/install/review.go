@@ -113,7 +113,11 @@ func Wider(old, next *script.Spec, oldOwner, owner uint32) (lines []funcapi.Revi
 		beyond("reads", slices.Concat(old.Read, old.Write), next.Read, foldersContain)
 		beyond("writes", old.Write, next.Write, foldersContain)
 	}
-	beyond("publishes", old.Publish, next.Publish, foldersContain)
+	for _, folder := range next.Publish {
+		if !foldersContain(old.Publish, folder) {
+			lines = append(lines, funcapi.ReviewLine{What: "publishes", Text: folder + publishText})
+		}
+	}
 	beyond("requests", old.HTTP, next.HTTP, PrefixesContain)
 	beyond("connects to", old.TCP, next.TCP, slices.Contains)
 	beyond("programs", old.Programs(), next.Programs(), slices.Contains)

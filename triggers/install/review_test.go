@@ -57,7 +57,7 @@ var widenings = map[string][]struct{ old, next, wider string }{
 		{"allow read /in", "allow read /in /inner", "reads /inner"},
 	},
 	"Write":   {{"allow read /in", "allow write /in", "writes /in"}, {"allow write /", "allow write /in", ""}},
-	"Publish": {{"", "publish /out", "publishes /out"}, {"publish /out", "publish /out/a", ""}},
+	"Publish": {{"", "publish /out", "publishes /out" + publishText}, {"publish /out", "publish /out/a", ""}},
 	"HTTP": {
 		{"allow http https://*.a.org/x/", "allow http https://b.a.org:443/x/y https://*.c.a.org/x/", ""},
 		{"allow http https://a.org/x/", "allow http https://a.org/x", "requests https://a.org/x"},

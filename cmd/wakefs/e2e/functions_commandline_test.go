@@ -31,7 +31,7 @@ func TestCommandLine(t *testing.T) {
 		n.script(`stem='%s'
 			for root in twin mnt; do
 				mkdir -p $root/in/sub && echo %d >"$root/in/${stem}_R1.fq"
-				[ -e "$root/in/${stem}_R2.fq" ] || echo "$stem" >"$root/in/${stem}_R2.fq"
+				echo "$stem" >"$root/in/${stem}_R2.fq"
 			done
 			mkdir -p twin/out/sub && rm -rf "twin/out/$stem"
 			LABEL=x TOKEN=open-sesame ./pair.sh "twin/in/${stem}"_R{1,2}.fq "twin/out/$stem" twin/out/all.txt >"twin/out/$stem.n"`, stem, i)
