@@ -24,30 +24,38 @@ type letterIndex struct {
 	mu      sync.Mutex // leaf
 	// byTrigger has an entry once the trigger's earlier dead letters are being read.
 	byTrigger map[string]map[string][]fs.InvocationID
+	// readFor has the latest pass for which the trigger's letters were read, or 0.
+	readFor map[string]uint64
 }
 
 func isAboutContent(inv *fs.Invocation) bool {
 	return inv.Event.Type&(fs.EventArrive|fs.EventClose) != 0
 }
 
-// open reports whether the trigger is new to the index.
-func (x *letterIndex) open(trigger string) bool {
+// open reports whether the trigger's letters must be read: the trigger or the pass is new to the
+// index. pass may be 0.
+func (x *letterIndex) open(trigger string, pass uint64) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.byTrigger[trigger] != nil {
+	if last, isRead := x.readFor[trigger]; isRead && pass <= last {
 		return false
 	}
+
 	if x.byTrigger == nil {
-		x.byTrigger = make(map[string]map[string][]fs.InvocationID)
+		x.byTrigger, x.readFor = make(map[string]map[string][]fs.InvocationID), make(map[string]uint64)
 	}
-	x.byTrigger[trigger] = make(map[string][]fs.InvocationID)
+	if x.byTrigger[trigger] == nil {
+		x.byTrigger[trigger] = make(map[string][]fs.InvocationID)
+	}
+	x.readFor[trigger] = pass
 	return true
 }
 
-func (x *letterIndex) close(trigger string) {
+// readAgain makes the next open of a trigger return true.
+func (x *letterIndex) readAgain(trigger string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	delete(x.byTrigger, trigger)
+	delete(x.readFor, trigger)
 }
 
 func (x *letterIndex) add(dead []fs.Invocation) {
@@ -115,25 +123,24 @@ func (x *letterIndex) forget(letters []fs.Invocation) {
 	for _, inv := range letters {
 		byPath := x.byTrigger[inv.Trigger]
 		for _, key := range keysOf(&inv) {
-			if byPath != nil {
-				byPath[key] = slices.DeleteFunc(byPath[key], func(id fs.InvocationID) bool { return id == inv.ID })
-			}
+			byPath[key] = slices.DeleteFunc(byPath[key], func(id fs.InvocationID) bool { return id == inv.ID })
 		}
 	}
 }
 
-// indexLetters reads the dead letters that a trigger had before this leader, once.
-func (d *Dispatcher) indexLetters(ctx context.Context, trigger string) {
+// indexLetters reads the dead letters that a trigger had before this leader. It reads them again for
+// each pass, because the former leader's node may since have replayed the Tx that makes a letter.
+func (d *Dispatcher) indexLetters(ctx context.Context, trigger string, pass uint64) {
 	d.letters.reading.Lock()
 	defer d.letters.reading.Unlock()
 
-	if !d.letters.open(trigger) {
+	if !d.letters.open(trigger, pass) {
 		return
 	}
 	for after := fs.InvocationID(0); ; {
 		page, err := d.o.Meta.DeadLetters(ctx, trigger, after, registry.DropAtOnce)
 		if err != nil {
-			d.letters.close(trigger) // the next use reads them again
+			d.letters.readAgain(trigger)
 		}
 		if err != nil || len(page) == 0 {
 			return
@@ -152,7 +159,7 @@ func (d *Dispatcher) repeatedLetters(ctx context.Context, call []fs.Invocation, 
 			continue
 		}
 
-		d.indexLetters(ctx, t.Name)
+		d.indexLetters(ctx, t.Name, e.Pass)
 		for _, id := range d.letters.at(&call[i]) {
 			old, err := d.o.Meta.Invocation(ctx, id)
 			isSame := old.Trigger == t.Name && old.Event.Type == e.Type && old.Event.Ino == e.Ino
@@ -167,7 +174,7 @@ func (d *Dispatcher) repeatedLetters(ctx context.Context, call []fs.Invocation, 
 // dropSuperseded drops the dead letters that a call supersedes. how completes "invocation N" in the
 // log. After an error they merely stay, and so do those of interrupted steps.
 func (d *Dispatcher) dropSuperseded(ctx context.Context, call []fs.Invocation, t *fs.Trigger, how string) {
-	d.indexLetters(ctx, t.Name)
+	d.indexLetters(ctx, t.Name, 0)
 	for i := range call {
 		for _, id := range d.letters.take(&call[i]) {
 			old, err := d.o.Meta.Invocation(ctx, id)
