@@ -26,6 +26,8 @@ type letterIndex struct {
 	byTrigger map[string]map[string][]fs.InvocationID
 	// readFor has the latest pass for which the trigger's letters were read, or 0.
 	readFor map[string]uint64
+	// known has the letters of each trigger since they were last read, of any kind.
+	known map[string]map[fs.InvocationID]bool
 }
 
 func isAboutContent(inv *fs.Invocation) bool {
@@ -43,11 +45,12 @@ func (x *letterIndex) open(trigger string, pass uint64) bool {
 
 	if x.byTrigger == nil {
 		x.byTrigger, x.readFor = make(map[string]map[string][]fs.InvocationID), make(map[string]uint64)
+		x.known = make(map[string]map[fs.InvocationID]bool)
 	}
 	if x.byTrigger[trigger] == nil {
 		x.byTrigger[trigger] = make(map[string][]fs.InvocationID)
 	}
-	x.readFor[trigger] = pass
+	x.readFor[trigger], x.known[trigger] = max(pass, x.readFor[trigger]), make(map[fs.InvocationID]bool)
 	return true
 }
 
@@ -58,14 +61,26 @@ func (x *letterIndex) readAgain(trigger string) {
 	delete(x.readFor, trigger)
 }
 
+// lacksLetters reports whether a trigger has more dead letters than the index knows of.
+func (x *letterIndex) lacksLetters(t *fs.Trigger) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return t.Stats.Dead > uint64(len(x.known[t.Name]))
+}
+
 func (x *letterIndex) add(dead []fs.Invocation) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for i := range dead {
 		inv := &dead[i]
 		byPath := x.byTrigger[inv.Trigger]
+		if byPath == nil {
+			continue
+		}
+
+		x.known[inv.Trigger][inv.ID] = true
 		for _, key := range keysOf(inv) {
-			if byPath != nil && !slices.Contains(byPath[key], inv.ID) {
+			if !slices.Contains(byPath[key], inv.ID) {
 				byPath[key] = append(byPath[key], inv.ID)
 			}
 		}
@@ -122,6 +137,7 @@ func (x *letterIndex) forget(letters []fs.Invocation) {
 	defer x.mu.Unlock()
 	for _, inv := range letters {
 		byPath := x.byTrigger[inv.Trigger]
+		delete(x.known[inv.Trigger], inv.ID)
 		for _, key := range keysOf(&inv) {
 			byPath[key] = slices.DeleteFunc(byPath[key], func(id fs.InvocationID) bool { return id == inv.ID })
 		}
@@ -129,7 +145,7 @@ func (x *letterIndex) forget(letters []fs.Invocation) {
 }
 
 // indexLetters reads the dead letters that a trigger had before this leader. It reads them again for
-// each pass, because the former leader's node may since have replayed the Tx that makes a letter.
+// each pass, so that the index does not count letters that have ended.
 func (d *Dispatcher) indexLetters(ctx context.Context, trigger string, pass uint64) {
 	d.letters.reading.Lock()
 	defer d.letters.reading.Unlock()
@@ -150,6 +166,20 @@ func (d *Dispatcher) indexLetters(ctx context.Context, trigger string, pass uint
 	}
 }
 
+// indexLateLetters reads the dead letters again if one is missing from the index. The former
+// leader's node can replay the Tx that makes a letter at any time. After an error, a file may get
+// a second letter.
+func (d *Dispatcher) indexLateLetters(ctx context.Context, trigger string, pass uint64) {
+	d.indexLetters(ctx, trigger, pass)
+
+	list, err := d.o.Meta.Triggers(ctx)
+	i := slices.IndexFunc(list, func(t fs.Trigger) bool { return t.Name == trigger })
+	if err == nil && i >= 0 && d.letters.lacksLetters(&list[i]) {
+		d.letters.readAgain(trigger)
+		d.indexLetters(ctx, trigger, pass)
+	}
+}
+
 // repeatedLetters returns the dead letters that those of a call replace. The event of a pass brings
 // nothing new, so a file has one letter, however many passes it fails.
 func (d *Dispatcher) repeatedLetters(ctx context.Context, call []fs.Invocation, t *fs.Trigger) (letters []fs.Invocation) {
@@ -159,7 +189,7 @@ func (d *Dispatcher) repeatedLetters(ctx context.Context, call []fs.Invocation, 
 			continue
 		}
 
-		d.indexLetters(ctx, t.Name, e.Pass)
+		d.indexLateLetters(ctx, t.Name, e.Pass)
 		for _, id := range d.letters.at(&call[i]) {
 			old, err := d.o.Meta.Invocation(ctx, id)
 			isSame := old.Trigger == t.Name && old.Event.Type == e.Type && old.Event.Ino == e.Ino
