@@ -116,7 +116,8 @@ func (t *txn) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
 	}
 
 	o := t.outcomeOfCall(op, inv, n, reason)
-	if w := q.m.named(inv.Trigger); w != nil && now != "" && !w.selects(n, now) {
+	// A call can end under the former name of a function, which has no rules.
+	if w := q.m.named(inv.Trigger); w != nil && len(w.on) > 0 && now != "" && !w.selects(n, now) {
 		o.aside = folderHash(now)
 	}
 	if o.aside != 0 && now != e.Path {

@@ -466,3 +466,18 @@ func TestWhichVersionsThatAnUndoRestoresRun(t *testing.T) {
 		})
 	}
 }
+
+// While a function is renamed, its former name has no rules. A call that ends then has not moved
+// its file out of the rules, so its record must not come to cover a later version.
+func TestCallThatEndsWithoutRulesCoversNoLaterVersion(t *testing.T) {
+	c := newClerk(t, readyBelowIn(0))
+	c.send("/in/a", "monday")
+	c.put(fs.Trigger{Name: "f"})
+	_, err := c.apply(c.callTx(&c.waiting()[0]))
+	c.must(err)
+	c.put(fs.Trigger{Name: "f", On: []fs.Match{readyBelowIn(0)}})
+
+	c.send("/in/a", "tuesday")
+	c.move("/in/a", "/in/b")
+	c.wantCalls("/in/b")
+}

@@ -59,9 +59,18 @@ func (q *txQueue) recordMissed(inv *fs.Invocation, s *stats, n *inode) error {
 		return err
 	}
 
+	isStillAside := last.isMovedByItsCall()
+	if isStillAside && n.Nlink > 0 { // a file that has returned may have a later content
+		now, err := Path(q.v, n.Ino)
+		if unlessNotFound(err) != nil {
+			return err
+		}
+		isStillAside = err != nil || !w.selects(n, now)
+	}
+
 	isUnit := n.IsDir() || len(w.needs) > 0 || w.needsFolder // so the arrival may stand for a part
 	switch {
-	case last.isMovedByItsCall(): // which was after this arrival
+	case isStillAside: // its call has moved it after this arrival
 		return q.amend(w.name, n, e.Path, func(o *outcome) { o.covers = max(o.covers, e.Version) })
 	case last.coversContent(n) && !isUnit:
 		return nil
