@@ -144,8 +144,8 @@ func (x *letterIndex) forget(letters []fs.Invocation) {
 	}
 }
 
-// indexLetters reads the dead letters that a trigger had before this leader. It reads them again for
-// each pass, so that the index does not count letters that have ended.
+// indexLetters reads the dead letters that a trigger had before this leader. It reads them again
+// for each pass, so that the index does not count letters that have ended.
 func (d *Dispatcher) indexLetters(ctx context.Context, trigger string, pass uint64) {
 	d.letters.reading.Lock()
 	defer d.letters.reading.Unlock()
@@ -167,8 +167,8 @@ func (d *Dispatcher) indexLetters(ctx context.Context, trigger string, pass uint
 }
 
 // indexLateLetters reads the dead letters again if one is missing from the index. The former
-// leader's node can replay the Tx that makes a letter at any time. After an error, a file may get
-// a second letter.
+// leader's node can replay the Tx that makes a letter at any time. After an error, a file may get a
+// second letter.
 func (d *Dispatcher) indexLateLetters(ctx context.Context, trigger string, pass uint64) {
 	d.indexLetters(ctx, trigger, pass)
 
