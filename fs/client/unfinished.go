@@ -16,12 +16,13 @@ const writesLost = "its last writes could not be stored"
 // BreakOff records that the handle's writer will not complete the file, for a reason such as
 // `"cp" was ended by SIGINT`. Call it before Flush and Release. The last writer's Release marks the
 // file as unfinished, unless it is written, emptied or renamed before. BreakOff does nothing to a
-// file that has not changed since it was last announced.
+// file that has not changed since it was last announced. The first reason stays, since a writer
+// whose write has failed often exits with an error too.
 func (h *Handle) BreakOff(reason string) {
 	f := h.f
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if h.flags&Write != 0 && f.mu.arrival.isDue() {
+	if h.flags&Write != 0 && f.mu.arrival.isDue() && f.mu.unfinished == "" {
 		f.setUnfinishedLocked(reason)
 	}
 }
