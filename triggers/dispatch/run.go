@@ -70,15 +70,6 @@ func (d *Dispatcher) awaitScript(ctx context.Context, call []fs.Invocation, t *f
 	return d.retryLater(call, wait.Reason{Cause: wait.Script})
 }
 
-// drop removes invocations from the metadata.
-func (d *Dispatcher) drop(ctx context.Context, call []fs.Invocation) error {
-	op := &fs.Requeue{Drop: true}
-	for i := range call {
-		op.IDs = append(op.IDs, call[i].ID)
-	}
-	return d.requeue(ctx, op)
-}
-
 func (d *Dispatcher) record(e *funcapi.Entry) { d.o.Output.AddOrWarn(*e, d.o.Log) }
 
 // bytesOf returns the total size of a call's files.
