@@ -2,7 +2,7 @@
 // attributes as an earlier one is replaced with a hard link to it, and so gets its times. Use this
 // only for files that no longer change: editing one of the links in place changes them all.
 //
-//wake:on ready ${In}/** !${In}/.by-hash/**
+//wake:on ready,rename ${In}/** !${In}/.by-hash/**
 //wake:allow write ${In}
 //wake:budget cpu=60s wall=300s memory=64MiB read=64GiB write=16MiB ops=1000000
 package dedup
@@ -28,6 +28,10 @@ const notes = ".by-hash" // the folder in In that has the paths of the first cop
 
 // Handle replaces the new file with a link to an identical one, or records it as the first copy.
 func Handle(c *wake.Context, e wake.Event) error {
+	// The rule has rename, so that a renamed file arrives again and its new path gets into the notes.
+	if e.Type == wake.Rename {
+		return nil
+	}
 	if len(e.Chain) > 0 && e.Chain[len(e.Chain)-1] == c.Trigger() {
 		return nil // the event is for a link that this script created
 	}
