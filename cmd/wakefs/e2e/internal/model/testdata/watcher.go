@@ -1,6 +1,7 @@
-// The function that logs the arrivals in each world.
+// The function that logs the arrivals in each world. Its rule has rename, so that a content
+// that it has logged arrives again.
 //
-//wake:on arrive,folder /w*/** /flush/*
+//wake:on arrive,rename,folder /w*/** /flush/*
 //wake:order trigger
 //wake:history off
 package main
@@ -14,6 +15,9 @@ import (
 )
 
 func Handle(c *wake.Context, e wake.Event) error {
+	if e.Type == wake.Rename {
+		return nil
+	}
 	world := strings.Split(e.Path, "/")[1]
 	if world == "flush" {
 		world, _, _ = strings.Cut(e.Name, ".")
