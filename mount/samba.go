@@ -49,12 +49,6 @@ func (m *Mount) noteSambaResize(fh uint64, size int64) {
 	}
 }
 
-// noteSambaClose reports a file that smbd closes before its client has finished it.
-func (m *Mount) noteSambaClose(ctx context.Context, fh uint64, o *handle) {
-	m.noteSambaHole(ctx, o)
-	m.noteSambaHangup(ctx, fh, o) // its reason says more, so it comes last
-}
-
 // noteSambaHole reports a copy that lacks a part, whatever has closed it. A program that edits a
 // whole file in place, such as a disk image or a database, may leave holes.
 func (m *Mount) noteSambaHole(ctx context.Context, o *handle) {

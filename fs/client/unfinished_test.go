@@ -70,6 +70,8 @@ func (p *writerPlay) step(step string) {
 		p.h.DelayRelease(ctx)
 	case "kill":
 		p.h.BreakOff("killed")
+	case "fail":
+		p.h.BreakOff("failed")
 	case "rename":
 		_, err := a.Rename(ctx, nil, &fs.Rename{Parent: fs.RootIno, Name: "file", NewParent: fs.RootIno, NewName: "new"})
 		a.must(err)
@@ -129,6 +131,8 @@ func TestUnfinishedMark(t *testing.T) {
 		{"write close", "", 1, 1},
 		{"write kill close", "killed", 1, 1},
 		{"kill close", "killed", 1, 1},
+		{"write fail kill close", "failed", 1, 1},
+		{"write fail write kill close", "killed", 1, 1},
 		{"write kill flush write close", "", 1, 1},
 		{"write close open kill close", "", 1, 1},
 		{"write kill close open close", "killed", 1, 1},

@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"regexp"
 	"strings"
 	"syscall"
@@ -11,7 +12,10 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-const smbEnded = "the SMB connection ended in the middle of a copy"
+const (
+	smbEnded = "the SMB connection ended in the middle of a copy"
+	smbHole  = "before it had sent all parts"
+)
 
 // TestSambaDrive uses the manual's recipe with Samba's own clients.
 func TestSambaDrive(t *testing.T) {
@@ -102,7 +106,6 @@ func (d *drive) holdsBackBrokenCopies() {
 
 // holdsBackCopiesWithHoles has a client that stays connected, and closes its files in good order.
 func (d *drive) holdsBackCopiesWithHoles() {
-	const smbHole = "before it had sent all parts"
 	n := d.n
 	n.script("umask 0; truncate -s 16 mnt/%simage", watched)
 	n.expect("image", strings.Repeat("\x00", 16))
@@ -190,4 +193,36 @@ func TestSambaWriteAfterClose(t *testing.T) {
 		t.Fatal("the late write has made the file whole")
 	}
 	n.holdsBack("late", smbEnded)
+}
+
+// sparseWriter plays an smbd that has received a quarter of a file. Then it runs a statement.
+const sparseWriter = `
+import os, signal, socket, sys
+with open("/proc/self/comm", "w") as name:
+    name.write("smbd")
+
+connection = socket.socket()
+file = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT)
+os.ftruncate(file, 16)
+os.write(file, b"1234")
+exec(sys.argv[2])
+`
+
+// TestSambaReasonNamesTheCause ends copies in ways that have several symptoms. Each file has a hole,
+// and a killed smbd has no connection either.
+func TestSambaReasonNamesTheCause(t *testing.T) {
+	n := startNode(t)
+	n.deployPublish()
+
+	for _, tt := range []struct{ name, end, reason string }{
+		{"closed", "os.close(file)", smbHole},
+		{"disconnected", "connection.close(); os.close(file)", smbEnded},
+		{"killed", "os.kill(os.getpid(), signal.SIGKILL)", `"smbd" was ended by SIGKILL`},
+	} {
+		out, err := exec.Command("python3", "-c", sparseWriter, n.path(watched, tt.name), tt.end).CombinedOutput()
+		if isKilled := tt.name == "killed"; len(out) > 0 || (err != nil) != isKilled {
+			t.Fatalf("the writer of %s: %v\n%s", tt.name, err, out)
+		}
+		n.holdsBack(tt.name, tt.reason)
+	}
 }
