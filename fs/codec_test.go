@@ -73,6 +73,7 @@ func TestTxRoundTrip(t *testing.T) {
 		fill(r, reflect.ValueOf(&tx.Chain).Elem())
 		fill(r, reflect.ValueOf(&tx.Locked).Elem())
 		tx.Session, tx.Seq, tx.Time, tx.Check = SessionID(r.Uint64()), Seq(r.Uint64()), int64(r.Uint64()), true
+		tx.ReadIn = Tenure(r.Uint64() * r.Uint64N(2))
 		b := tx.Append(nil)
 		var got Tx
 		d := Decoder{B: b}

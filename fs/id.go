@@ -19,8 +19,13 @@ type SessionID uint64
 // Seq numbers the Txs of one session, from 1, without gaps in proposing order.
 type Seq uint64
 
-// Version counts the changes of one inode.
+// Version counts the changes of one inode. If a leader loses a change that it has accepted, the next
+// leader gives the same Version to another change.
 type Version uint64
+
+// Tenure identifies one unbroken period in which a node accepts Txs. It is random, because a node
+// can lose accepted Txs within one term of raft. Zero means none.
+type Tenure uint64
 
 // SystemID identifies a file system by 32 random hex digits. It is stored in the metadata, in each
 // node's data directory and on each disk, so that parts of another file system are detected. Empty

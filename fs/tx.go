@@ -22,12 +22,25 @@ type Tx struct {
 	// Locked names other files on which the Tx's process has write locks. The leader refuses the Tx
 	// if the session has lost one of those.
 	Locked []Ino
+	// ReadIn, if not 0, is the Tenure in which a Speculation has read. In any other, the Tx fails with
+	// KindConflict unless it is applied already: a session sees its own uncommitted Txs, so a Version
+	// in Pre may stand for a lost change. Release 0.10.0 ignores the field.
+	ReadIn Tenure
 	// NoWait lets the leader fail the Tx with KindWouldBlock instead of holding it until the files
 	// of a moved folder have their events. It is not part of the encoding.
 	NoWait bool
 	// Within, if not 0, is the folder of the Scope of the Tx's sender. The leader sets it, along
 	// with Check and Cred. It is not part of the encoding.
 	Within Ino
+}
+
+// Revised returns a Tx that can be proposed after t has failed. It has other preconditions and
+// operations, and is otherwise like t.
+func (t *Tx) Revised(pre []Pre, ops []Op) *Tx {
+	next := *t
+	next.Session, next.Seq = 0, 0
+	next.Pre, next.Ops = pre, ops
+	return &next
 }
 
 // Use says how a mount has a file open. The leader keeps a file in use that has lost its last name,
@@ -106,6 +119,9 @@ type Pre struct {
 	Version Version
 }
 
+// Unsatisfiable is a precondition that never holds, because there is no inode 0.
+var Unsatisfiable = Pre{Kind: PreVersion, Version: 1}
+
 // Result is the result of a Tx: one OpResult for each operation. A Tx of over 1,024 operations that
 // ends with an Ack has none.
 type Result struct {
@@ -148,14 +164,18 @@ func (t *Tx) Append(b []byte) []byte {
 		for _, c := range t.Chain {
 			b = AppendBytes(b, c)
 		}
-		if t.Use != UseUnchanged || len(t.Locked) > 0 {
+		hasTail := len(t.Locked) > 0 || t.ReadIn != 0
+		if t.Use != UseUnchanged || hasTail {
 			b = AppendUint(b, t.Use)
 		}
-		if len(t.Locked) > 0 {
+		if hasTail {
 			b = AppendUint(b, uint(len(t.Locked)))
 		}
 		for _, ino := range t.Locked {
 			b = AppendUint(b, ino)
+		}
+		if t.ReadIn != 0 {
+			b = AppendUint(b, t.ReadIn)
 		}
 		return b
 	})
@@ -201,6 +221,7 @@ func (t *Tx) Decode(d *Decoder) {
 	for range r.Count() {
 		t.Locked = append(t.Locked, Ino(r.Uint()))
 	}
+	t.ReadIn = Tenure(r.Uint())
 	d.join(&r)
 }
 

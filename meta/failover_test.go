@@ -38,6 +38,82 @@ func TestMountIsToldOnlyWhatIsCommitted(t *testing.T) {
 	})
 }
 
+// appendLine returns the Tx of a call that appends a line to a file at the size that it has read.
+func appendLine(t *testing.T, m fs.Meta, file fs.Ino, line string) *fs.Tx {
+	t.Helper()
+	ctx, s := t.Context(), m.Speculate(fs.SpeculateOptions{Chain: []string{"f"}, Time: 1})
+	a, err := s.GetAttr(ctx, file)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	end := fs.Extent{Off: a.Size, Len: int64(len(line)), Inline: []byte(line)}
+	write := &fs.Commit{Ino: file, MinSize: end.End(), Extents: []fs.Extent{end}}
+	_, err = s.Propose(ctx, &fs.Tx{Ops: []fs.Op{write}}, fs.Accepted)
+	tx := s.Tx()
+	if err := errors.Join(err, s.Close(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	return tx
+}
+
+// TestCallThatHasReadLostChange lets a call read a version that only an isolated leader has
+// accepted. Under the next leader, another content gets the same version.
+func TestCallThatHasReadLostChange(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		ctx := t.Context()
+		propose := func(m fs.Meta, tx *fs.Tx, wait fs.Wait) {
+			t.Helper()
+			if _, err := m.Propose(ctx, tx, wait); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		c := newCluster(t, 3, nil)
+		lead := c.leader()
+		m := openSession(t, lead, "functions")
+		create := createTx(t, m, fs.RootIno, "ledger")
+		file := create.Ops[0].(*fs.Create).Ino
+		propose(m, create, fs.Committed)
+		committed := appendLine(t, m, file, "first\n")
+		propose(m, committed, fs.Committed)
+
+		// No virtual time passes here, so the entry still waits for its batch delay.
+		lost := appendLine(t, m, file, "lost\n")
+		propose(m, lost, fs.Accepted)
+		dependent := appendLine(t, m, file, "dependent\n")
+		c.isolateNode(lead)
+		if err := m.Sync(ctx); fs.KindOf(err) != fs.KindUnavailable {
+			t.Fatalf("Sync at the isolated leader: %v", err)
+		}
+
+		other := openSession(t, c.leader(), "other")
+		propose(other, appendLine(t, other, file, "a longer line\n"), fs.Committed)
+
+		m, err := c.leader().Attach(ctx, m.Session())
+		if err != nil {
+			t.Fatal(err)
+		}
+		propose(m, committed, fs.Committed) // its replay still gets the earlier result
+		for _, tx := range []*fs.Tx{lost, dependent} {
+			if _, err := m.Propose(ctx, tx, fs.Committed); fs.KindOf(err) != fs.KindConflict {
+				t.Errorf("the Tx that appends %q: %v, want a conflict", tx.Ops[0].(*fs.Commit).Extents[0].Inline, err)
+			}
+		}
+		propose(m, appendLine(t, m, file, "repeated\n"), fs.Committed)
+
+		_, extents, err := other.Extents(ctx, file, 0, fs.MaxSize)
+		var content []byte
+		for _, e := range extents {
+			content = append(content, e.Inline...)
+		}
+		if want := "first\na longer line\nrepeated\n"; string(content) != want || err != nil {
+			t.Errorf("the file has %q, want %q: %v", content, want, err)
+		}
+	})
+}
+
 func TestLockOfMountThatStallsWithItsLeader(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {

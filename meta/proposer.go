@@ -20,10 +20,11 @@ const (
 )
 
 // proposer validates Txs on the leader in order of arrival, and batches them into log entries. Its
-// mutex guards all fields but n. See commit.go.
+// mutex guards all fields but n and tenure. See commit.go.
 type proposer struct {
 	sync.Mutex
 	n       *Node
+	tenure  tenure
 	machine *state.Machine
 
 	leading bool
@@ -57,6 +58,7 @@ type proposer struct {
 
 func (p *proposer) init(n *Node) {
 	p.n = n
+	p.tenure.renew()
 	p.machine = state.NewMachine()
 	p.views.reset()
 	p.unfoldTurn = make(chan struct{}, 1)
@@ -203,6 +205,7 @@ func (p *proposer) begin(term uint64, opening *fs.Tx, folders []fs.Invocation) e
 	p.Lock()
 	defer p.Unlock()
 	p.leading = true
+	p.tenure.renew()
 	p.term, p.gen, p.number = term, 0, 0
 	p.n.mu.Lock()
 	p.n.mu.pending.Reset()

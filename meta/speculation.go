@@ -66,7 +66,7 @@ func newSpeculation(svc *service, o fs.SpeculateOptions) *speculation {
 	s.machine.NoEvents, s.machine.Shared = true, &s.base
 	s.changes = kv.NewOverlay(&s.base)
 	s.claim = txmemory.Claim{Session: svc.session().id, Abort: s.abort}
-	s.tx = &fs.Tx{Time: o.Time, Cred: o.Cred, Check: true, Chain: o.Chain}
+	s.tx = &fs.Tx{Time: o.Time, Cred: o.Cred, Check: true, Chain: o.Chain, ReadIn: svc.n.proposer.tenure.present()}
 	return s
 }
 

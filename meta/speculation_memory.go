@@ -38,7 +38,7 @@ func (s *speculation) endLocked(cause error) {
 	s.sealLocked(cause)
 	s.refusal = cause
 	failing := *s.tx
-	failing.Pre = []fs.Pre{{Kind: fs.PreVersion, Version: 1}} // there is no inode 0
+	failing.Pre = []fs.Pre{fs.Unsatisfiable}
 	s.tx = &failing
 	s.svc.n.txMemory.Release(&s.claim)
 }

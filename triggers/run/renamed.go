@@ -53,7 +53,7 @@ func (r *Runner) overRenames(ctx context.Context, spec *script.Spec, call []fs.I
 		}
 	}
 
-	next := &fs.Tx{Time: tx.Time, Cred: tx.Cred, Check: tx.Check, Chain: tx.Chain, Ops: tx.Ops}
+	next := tx.Revised(nil, tx.Ops)
 	for _, p := range tx.Pre {
 		if content, isMoved := moved[p.Ino]; isMoved && p.Kind == fs.PreVersion && content <= p.Version {
 			p.Kind, p.Version = fs.PreData, content

@@ -39,7 +39,7 @@ func (r *Reads) Rebase(ctx context.Context, now Present, tx *fs.Tx) *fs.Tx {
 	if !b.changed {
 		return nil
 	}
-	next := &fs.Tx{Time: tx.Time, Cred: tx.Cred, Check: tx.Check, Chain: tx.Chain, Pre: b.pre}
+	next := tx.Revised(b.pre, nil)
 	for _, op := range tx.Ops {
 		if !b.isObsolete(op) {
 			next.Ops = append(next.Ops, b.redirect(op))
