@@ -1,7 +1,7 @@
 # The targets that are too long for the gate, or need an idle machine. The Makefile includes this file.
 
 # The gate has fixed seeds. The long targets take a new one, unless WAKEFS_SEED is set.
-LONG := campaign compiled databases fuzz-scripts images jobs kernels kubernetes ledger libraries limits \
+LONG := appends campaign compiled databases fuzz-scripts images jobs kernels kubernetes ledger libraries limits \
   model mounts other-server posix race-all samples schedules seeds small soak soak-cluster stress survive systemd \
   test-machines test-release upgrade whole-files wide
 SEED := $(or $(WAKEFS_SEED),$(shell echo $$((1 + RANDOM * 32768 + RANDOM))))
@@ -167,6 +167,10 @@ jobs: ## passes, steps, units and chains amid saves, renames, undos and failover
 .PHONY: ledger
 ledger: ## only the ledger of jobs, amid renames, links, overwrites and failovers: 1,000 seeds (WAKEFS_SEEDS), from WAKEFS_SEED on
 	WAKEFS_SEEDS=$${WAKEFS_SEEDS:-1000} $(GO) test -timeout 2h $(SIM) -run '^TestJobsLedger$$'
+
+.PHONY: appends
+appends: ## calls that append to one file while leaders are isolated, in virtual time: 200 seeds (WAKEFS_SEEDS), from WAKEFS_SEED on
+	WAKEFS_SEEDS=$${WAKEFS_SEEDS:-200} $(GO) test -timeout 2h $(SIM) -run '^TestAppendsThroughFailovers$$'
 
 .PHONY: whole-files
 whole-files: ## functions without guards amid writers, saves and failovers, in virtual time: 1,000 seeds (WAKEFS_SEEDS), from WAKEFS_SEED on

@@ -109,7 +109,11 @@ func (m *mailroom) startClients(count int, client func(*rand.Rand)) {
 // startCluster starts a single node, a node and a mount, or three nodes.
 func (m *mailroom) startCluster() {
 	o := operator{m.simulation, split(m.rng)}
-	machines := 1 + m.rng.IntN(3)
+	m.startMachines(o, 1+m.rng.IntN(3))
+}
+
+// startMachines starts the cluster that startCluster has with so many machines.
+func (m *mailroom) startMachines(o operator, machines int) {
 	first := m.newSmallNode()
 	first.alone = machines == 1
 	m.must("the first node does not start", first.start("", ""))
