@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -110,9 +111,22 @@ func TestFileThatIsRenamedWhileItIsSent(t *testing.T) {
 }
 
 func TestBatchBooksTwoNamesOfAFileOnce(t *testing.T) {
+	// The batch is split at the second name. Only order trigger keeps the rest from running first.
+	for order, books := range map[string][]string{"trigger": {"a c "}, "file": {"a c ", "c a "}} {
+		t.Run(order, func(t *testing.T) {
+			if got := bookLinkedFilesInBatch(t, order); !slices.Contains(books, got) {
+				t.Errorf("the book has %q, want one of %q", got, books)
+			}
+		})
+	}
+}
+
+// bookLinkedFilesInBatch returns the book after a, its second name b, and c have waited together.
+func bookLinkedFilesInBatch(t *testing.T, order string) string {
 	n := startNode(t)
 	n.deploy("book", `//wake:on ready /in/*
 //wake:batch 10 10ms
+//wake:order `+order+`
 package main
 
 import "github.com/wakefs/wakefs/triggers/wake"
@@ -134,7 +148,10 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 	n.write("in/c", "18")
 	n.ok("function", "enable", "book")
 	n.ok("function", "wait")
-	n.expect("book", "a c ")
+
+	book, err := os.ReadFile(n.path("book"))
+	n.must(err)
+	return string(book)
 }
 
 func TestPairIsNotMixed(t *testing.T) {
