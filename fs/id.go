@@ -19,8 +19,8 @@ type SessionID uint64
 // Seq numbers the Txs of one session, from 1, without gaps in proposing order.
 type Seq uint64
 
-// Version counts the changes of one inode. If a leader loses a change that it has accepted, the next
-// leader gives the same Version to another change.
+// Version counts the changes of one inode. If a leader loses a change that it has accepted, the
+// next leader gives the same Version to another change.
 type Version uint64
 
 // Tenure identifies one unbroken period in which a node accepts Txs. It is random, because a node

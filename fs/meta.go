@@ -315,8 +315,8 @@ type SpeculateOptions struct {
 // errors as the real service. Reads are recorded as preconditions.
 //
 // Tx returns all of it as one Tx for the caller to propose. That fails with KindConflict if
-// something that was read has changed or the leader has (Tx.ReadIn), or with an operation's error
-// if the operation no longer applies.
+// something that was read has changed, and after a change of leader (Tx.ReadIn). It fails with an
+// operation's error if the operation no longer applies.
 //
 // A Speculation is not safe for concurrent use. Locks, KeepAlive, Changes, Speculate, Walk and Keys
 // return KindUnsupported.

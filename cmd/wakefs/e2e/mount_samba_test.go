@@ -208,8 +208,8 @@ os.write(file, b"1234")
 exec(sys.argv[2])
 `
 
-// TestSambaReasonNamesTheCause ends copies in ways that have several symptoms. Each file has a hole,
-// and a killed smbd has no connection either.
+// TestSambaReasonNamesTheCause ends copies in ways that have several symptoms. Each file has a
+// hole, and a killed smbd has no connection either.
 func TestSambaReasonNamesTheCause(t *testing.T) {
 	n := startNode(t)
 	n.deployPublish()
