@@ -90,7 +90,7 @@ func (i *Invocation) Append(b []byte) []byte {
 		b = AppendInt(b, i.RetryAt)
 		b = AppendBool(b, i.Dead)
 		b = AppendBytes(b, i.Error)
-		hasTail := i.AddedUp || i.Announced != Announced{}
+		hasTail := i.AddedUp || i.Announced != Announced{} || len(i.Descent) > 0
 		isFollower := i.Follows != 0 || i.Deleted || hasTail
 		if i.StoredStage != StageNone || isFollower {
 			b = AppendBytes(b, string(i.StoredStage))
@@ -101,9 +101,15 @@ func (i *Invocation) Append(b []byte) []byte {
 		if a := &i.Announced; hasTail {
 			b = AppendBool(b, i.AddedUp)
 			b = AppendBool(AppendUint(AppendUint(AppendUint(b, a.Content), a.Overwritten), a.Tx), a.Whole)
-			if a.Indexed || a.Destroyed || a.Mates != "" {
+			if a.Indexed || a.Destroyed || a.Mates != "" || len(i.Descent) > 0 {
 				b = AppendBytes(AppendBool(AppendBool(b, a.Indexed), a.Destroyed), a.Mates)
 			}
+		}
+		if len(i.Descent) > 0 {
+			b = AppendUint(b, uint(len(i.Descent)))
+		}
+		for k := range i.Descent {
+			b = i.Descent[k].Append(b)
 		}
 		return b
 	})
@@ -128,6 +134,10 @@ func (i *Invocation) Decode(d *Decoder) {
 	}
 	i.AddedUp = r.Bool()
 	i.Announced = Announced{Version(r.Uint()), Version(r.Uint()), TxNum(r.Uint()), r.Bool(), r.Bool(), r.Bool(), r.String()}
+	for k := range r.Count() {
+		i.Descent = append(i.Descent, Ancestor{})
+		i.Descent[k].Decode(&r)
+	}
 	d.join(&r)
 }
 

@@ -49,6 +49,9 @@ type Invocation struct {
 	AddedUp bool `json:"-"`
 	// Announced is zero unless a change has queued an arrival. Release 0.10.0 did not store it.
 	Announced Announced `json:"-"`
+	// Descent has the events whose calls have led to this one, oldest first. Release 0.10.0 did not
+	// store it.
+	Descent []Ancestor `json:"-"`
 }
 
 // Announced is the version of a file for which an arrival was queued. The metadata compares it with

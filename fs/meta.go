@@ -161,6 +161,9 @@ type Invocations interface {
 	// zero for one that is not waiting. addsUp says that its call has run, and has effects that
 	// add up; an earlier call then counts too, if it wrote files and lacked Ack.Certain.
 	Repetition(ctx context.Context, trigger string, id InvocationID, addsUp bool) (Repetition, error)
+	// Awaited returns an open event that a call must wait for, or zero; see stage.go. It sees every
+	// Tx that was accepted before it.
+	Awaited(ctx context.Context, q *StageQuery) (OpenEvent, error)
 }
 
 // Maintenance has the methods for repair, placement and inspection.

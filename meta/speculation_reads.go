@@ -228,6 +228,11 @@ func (s *speculation) Repetition(ctx context.Context, trigger string, id fs.Invo
 	return s.svc.Repetition(ctx, trigger, id, addsUp)
 }
 
+// Awaited implements fs.Invocations.
+func (s *speculation) Awaited(ctx context.Context, q *fs.StageQuery) (fs.OpenEvent, error) {
+	return s.svc.Awaited(ctx, q)
+}
+
 // ReportStatus is not supported in a speculation.
 func (s *speculation) ReportStatus(context.Context, []fs.ServerStatus) (fs.ClusterMap, error) {
 	return fs.ClusterMap{}, unsupported("report status")

@@ -224,6 +224,7 @@ const (
 
 	// For a session again, since a method keeps its number.
 	mRepetition
+	mAwaited
 
 	methodEnd
 )

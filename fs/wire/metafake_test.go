@@ -289,6 +289,10 @@ func (m *fakeMeta) Repetition(_ context.Context, t string, id fs.InvocationID, a
 	return ret[fs.Repetition](m.asked(t, id, addsUp), 0), nil
 }
 
+func (m *fakeMeta) Awaited(_ context.Context, q *fs.StageQuery) (fs.OpenEvent, error) {
+	return ret[fs.OpenEvent](m.asked(q), 0), nil
+}
+
 func (m *fakeMeta) Invocation(_ context.Context, id fs.InvocationID) (fs.Invocation, error) {
 	return ret[fs.Invocation](m.asked(id), 0), nil
 }

@@ -45,6 +45,7 @@ var metaHandlers = map[method]metaHandler{
 	mDeadLetters:     serveDeadLetters,
 	mInvocation:      serveInvocation,
 	mRepetition:      serveRepetition,
+	mAwaited:         serveAwaited,
 	mReportStatus:    serveReportStatus,
 	mClusterMap:      serveClusterMap,
 	mStripes:         serveStripes,
@@ -343,6 +344,17 @@ func serveRepetition(ctx context.Context, m fs.Meta, r *request) error {
 	}
 	rep, err := m.Repetition(ctx, trigger, id, addsUp)
 	r.out = fs.AppendBytes(fs.AppendUint(r.out, rep.Call), rep.Used)
+	return err
+}
+
+func serveAwaited(ctx context.Context, m fs.Meta, r *request) error {
+	var q fs.StageQuery
+	q.Decode(&r.d)
+	if err := r.malformed(); err != nil {
+		return err
+	}
+	e, err := m.Awaited(ctx, &q)
+	r.out = e.Append(r.out)
 	return err
 }
 

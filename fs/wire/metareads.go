@@ -280,6 +280,18 @@ func (s *metaSession) Repetition(ctx context.Context, trigger string, id fs.Invo
 	return rep, cl.decodeErr()
 }
 
+// Awaited implements fs.Meta.
+func (s *metaSession) Awaited(ctx context.Context, q *fs.StageQuery) (e fs.OpenEvent, err error) {
+	cl := s.newCall("awaited", mAwaited)
+	defer cl.free()
+	cl.req = q.Append(cl.req)
+	if err := s.call(ctx, cl); err != nil {
+		return e, err
+	}
+	e.Decode(&cl.d)
+	return e, cl.decodeErr()
+}
+
 // ClusterMap implements fs.Meta.
 func (s *metaSession) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
 	cl := s.newCall("cluster map", mClusterMap)

@@ -48,6 +48,10 @@ func (refused) Repetition(context.Context, string, fs.InvocationID, bool) (fs.Re
 	return fs.Repetition{}, errRefused
 }
 
+func (refused) Awaited(context.Context, *fs.StageQuery) (fs.OpenEvent, error) {
+	return fs.OpenEvent{}, errRefused
+}
+
 func (refused) ReportStatus(context.Context, []fs.ServerStatus) (fs.ClusterMap, error) {
 	return fs.ClusterMap{}, errRefused
 }

@@ -49,8 +49,10 @@ type txEvents struct {
 	carried carried
 	loop    loop
 	causes  causes
+	descent descent
 	asked   compiled          // by the last call of mayKnow
 	heads   map[unitHead]bool // see unit.go
+	part    fs.Ino            // the file whose event is being offered to the units, or 0
 }
 
 // causes counts the invocations that a Tx completes or expands.
@@ -59,6 +61,7 @@ type causes struct{ jobs, others int }
 // follows notes that the Tx completes or expands an invocation, from which its events descend.
 func (ev *txEvents) follows(inv *fs.Invocation) {
 	ev.loop.continues(inv)
+	ev.descent.follows(ev.triggers.named(inv.Trigger), inv)
 	if inv.Event.IsJob() {
 		ev.causes.jobs++
 	} else {
@@ -348,6 +351,9 @@ func (ev *txEvents) enqueue(w *subscriber, e *event) error {
 		inv.Event.Pass, inv.Event.Selector, inv.Event.FromJob = e.like.Pass, e.like.Selector, e.like.FromJob
 	} else if ev.causes.jobs > 0 && ev.causes.others == 0 {
 		inv.Event.FromJob = ev.revised()
+	}
+	if ev.revised() {
+		inv.Descent = ev.descent.of(cmp.Or(ev.part, n.Ino))
 	}
 	if ev.undo.redoesCallOf(w.name) { // as if the call had made the change
 		inv.Event.Chain = []string{w.name}

@@ -139,6 +139,9 @@ func (t *txn) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
 	} else if w := q.m.named(inv.Trigger); w != nil && o.isOnce(w, n) {
 		err = q.recordSkipped(w, n, "/", &o) // a call for one of them would be a repetition
 	}
+	if err == nil && reason != "" {
+		err = q.keepRejection(inv, s, n)
+	}
 	if err == nil && reason != "" && now != "" && dirOf(now) != dirOf(e.Path) {
 		err = t.noteAside(s, e.Path, now)
 	}

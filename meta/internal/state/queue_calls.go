@@ -54,6 +54,9 @@ func (t *txn) ack(op *fs.Ack) error {
 		return err
 	}
 	t.events.follows(&inv)
+	if op.Sources != nil {
+		t.events.descent.sources = *op.Sources
+	}
 	if err := t.queue.endDebounce(&inv); err != nil {
 		return err
 	}
@@ -83,7 +86,7 @@ func (t *txn) ack(op *fs.Ack) error {
 // order of events.
 func (t *txn) advance(inv *fs.Invocation) error {
 	next := fs.Invocation{ID: inv.ID, Trigger: inv.Trigger, Event: inv.Event, Follows: inv.Follows, Deleted: inv.Deleted}
-	next.AddedUp = inv.AddedUp
+	next.AddedUp, next.Descent = inv.AddedUp, inv.Descent
 	t.queue.unindexAnnounced(inv)
 	next.Event.Step++
 	next.Event.Input = fs.Content{}

@@ -39,6 +39,7 @@ const (
 	tagOutcome    = 'O' // ino → outcomes
 	tagSent       = 'E' // ledger, 0, hash of a path → sent; ledger, 1, slot → that hash
 	tagFollower   = 'j' // ino, invocation → nothing; index of postponed and announced arrivals
+	tagRejected   = 'J' // invocation → its copy, if its call has rejected the file
 
 	// These exist only after history has been started.
 	tagBorn     = 'X' // ino, name → TxNum of an xattr, whose value has no room for it

@@ -33,14 +33,7 @@ func (u *txUndo) originOf(result fs.Ino) (fs.Origin, error) {
 		origin.Path, origin.Ino, origin.InputVersion = "", 0, 0
 	}
 
-	source := result // which may be the file of an event, changed in place
-	i, named := slices.BinarySearchFunc(u.sources, result, func(s fs.Source, ino fs.Ino) int {
-		return cmp.Compare(s.Result, ino)
-	})
-	if named {
-		source = u.sources[i].From
-	}
-
+	source, named := sourceOf(u.sources, result)
 	if i, ok := u.callFor[source]; ok {
 		c := &u.calls[i]
 		origin.Invocation = c.ID
@@ -56,6 +49,18 @@ func (u *txUndo) originOf(result fs.Ino) (fs.Origin, error) {
 		origin.Path, origin.Ino, origin.InputVersion = path, source, version
 	}
 	return origin, err
+}
+
+// sourceOf returns the source that a call has named for a file. Otherwise it returns that file,
+// which may be the file of an event, changed in place.
+func sourceOf(sources fs.Sources, result fs.Ino) (source fs.Ino, named bool) {
+	i, named := slices.BinarySearchFunc(sources, result, func(s fs.Source, ino fs.Ino) int {
+		return cmp.Compare(s.Result, ino)
+	})
+	if !named {
+		return result, false
+	}
+	return sources[i].From, true
 }
 
 // findSource returns the path and version of a file before the Tx or, if the Tx has made it, after.

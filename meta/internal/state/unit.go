@@ -35,6 +35,8 @@ func (ev *txEvents) offerAsPart(w *subscriber, e *event) error {
 		return ev.recordWithheldPart(w, e, verdictOwn)
 	}
 
+	ev.part = e.n.Ino // an arrival of its head has the same descent
+	defer func() { ev.part = 0 }()
 	if err := orElse(ev.disturbSteps(w, e.oldPath), ev.prolongFolder(w, e.oldPath)); err != nil {
 		return err
 	}

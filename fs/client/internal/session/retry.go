@@ -108,6 +108,10 @@ func (r *reconnecting) Repetition(ctx context.Context, trigger string, id fs.Inv
 	return retry(ctx, r, func(s fs.Meta) (fs.Repetition, error) { return s.Repetition(ctx, trigger, id, addsUp) })
 }
 
+func (r *reconnecting) Awaited(ctx context.Context, q *fs.StageQuery) (fs.OpenEvent, error) {
+	return retry(ctx, r, func(s fs.Meta) (fs.OpenEvent, error) { return s.Awaited(ctx, q) })
+}
+
 // ReportStatus implements fs.Meta.
 func (r *reconnecting) ReportStatus(ctx context.Context, status []fs.ServerStatus) (fs.ClusterMap, error) {
 	return retry(ctx, r, func(s fs.Meta) (fs.ClusterMap, error) { return s.ReportStatus(ctx, status) })

@@ -1,0 +1,195 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+)
+
+// This file has the two rules of fs/stage.go.
+
+// IsResult reports whether a function has made the content of a file.
+func IsResult(r kv.Reader, ino fs.Ino) (bool, error) {
+	n, err := getInode(r, ino)
+	return err == nil && n.Origin.Trigger != "", wrapErr("awaited", "", unlessNotFound(err))
+}
+
+// OpenEventOf implements fs.StageQuery.Event.
+func OpenEventOf(r kv.Reader, id fs.InvocationID) (fs.OpenEvent, error) {
+	e, err := GetOpen(r, id)
+	if e == nil {
+		return fs.OpenEvent{}, wrapErr("awaited", "", err)
+	}
+	return e.brief(false), nil
+}
+
+func (e *Open) brief(byResult bool) fs.OpenEvent {
+	return fs.OpenEvent{ID: e.ID, Trigger: e.Trigger, Path: e.Event.Path, State: e.State, ByResult: byResult}
+}
+
+// Awaited implements fs.Invocations.Awaited. It prefers an event that needs no person, since a
+// correction of the file may be among those.
+func (x *StageIndex) Awaited(r kv.Reader, q *fs.StageQuery) (fs.OpenEvent, error) {
+	s := stageSearch{index: x, r: r, q: q}
+	for _, id := range q.Readers {
+		var err error
+		if s.reader, err = GetInvocation(r, id); err == nil {
+			err = s.applyRules()
+		}
+		if err != nil && fs.KindOf(err) != fs.KindNotFound {
+			return fs.OpenEvent{}, wrapErr("awaited", "", err)
+		}
+		if s.found.ID != 0 {
+			break
+		}
+	}
+	return s.found, nil
+}
+
+type stageSearch struct {
+	index  *StageIndex
+	r      kv.Reader
+	q      *fs.StageQuery
+	reader fs.Invocation
+	found  fs.OpenEvent
+}
+
+func (s *stageSearch) applyRules() error {
+	if s.q.Result == 0 {
+		return s.searchParts()
+	}
+
+	n, err := getInode(s.r, s.q.Result)
+	if err != nil || n.Origin.Trigger == s.reader.Trigger {
+		return unlessNotFound(err)
+	}
+	// A delivery may have been sent again since the call was admitted.
+	if err := s.searchParts(); err != nil || s.found.ID != 0 {
+		return err
+	}
+	return s.searchSources(n)
+}
+
+// offer notes an event to which a rule applies, and reports whether to search on.
+func (s *stageSearch) offer(e *Open, byResult bool) (more bool) {
+	if slices.Contains(s.q.Except, e.ID) || s.isLeftOver(e) {
+		return true
+	}
+	if s.found.ID == 0 || e.State == fs.FileWaiting || e.ID < s.found.ID {
+		s.found = e.brief(byResult)
+	}
+	return e.State != fs.FileWaiting
+}
+
+// isLeftOver reports whether a file that was put aside came with an earlier version of the reader's
+// delivery. If the later version has that part too, the part has an event of its own.
+func (s *stageSearch) isLeftOver(e *Open) bool {
+	return e.aside && slices.ContainsFunc(e.Descent, func(earlier fs.Ancestor) bool {
+		return earlier.Trigger != "" && earlier.Path != "" && slices.ContainsFunc(s.reader.Descent, func(later fs.Ancestor) bool {
+			return later.Trigger == earlier.Trigger && later.Path == earlier.Path && later.ID > earlier.ID
+		})
+	})
+}
+
+// searchParts applies rule 1.
+func (s *stageSearch) searchParts() error {
+	parts := s.parts()
+	concernsPart := func(e *Open) bool {
+		line := s.index.lineOf(&e.Invocation)
+		isOfPart := func(a fs.Ancestor) bool {
+			return slices.ContainsFunc(parts, func(part string) bool { return isAbout(&a, part) })
+		}
+
+		// Nested units end from the inside out, and two functions on one unit do not wait for each other.
+		own := &line[len(line)-1]
+		encloses := own.Reach == fs.ReachUnit && Within(parts[0], own.Path)
+		return encloses || !slices.ContainsFunc(line, isOfPart) || s.offer(e, false)
+	}
+
+	for _, part := range parts {
+		for _, trigger := range s.q.Upstream {
+			if more, err := s.index.search(s.r, trigger, part, true, concernsPart); !more || err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// isAbout reports whether an event has concerned the file at a path, or a proper part of the folder.
+func isAbout(a *fs.Ancestor, p string) bool {
+	switch {
+	case a.Path == "":
+		return false
+	case a.Reach == fs.ReachUnit:
+		return a.Path != p && Within(a.Path, p)
+	}
+	return Within(a.Path, p) || a.Reach == fs.ReachSome && Within(p, a.Path)
+}
+
+// parts returns the files and folders of the reader's unit, beginning with its head or its folder.
+// A folder of results also stands for the folders of the same name from whose files it descends:
+// /converted/d1 is not complete while /parts/d1 is being converted.
+func (s *stageSearch) parts() []string {
+	w := s.index.triggers.named(s.reader.Trigger)
+	unit := w.ancestorOf(&s.reader)
+	if unit.Reach != fs.ReachUnit {
+		return nil
+	}
+
+	parts, head := []string{unit.Path}, &s.reader.Event
+	if !head.IsFolderArrival() {
+		for _, n := range w.needs {
+			parts = append(parts, w.matePath(n, head.Path))
+		}
+	}
+	if unit.Path == head.Path && !head.IsFolderArrival() {
+		return parts
+	}
+
+	for _, a := range s.reader.Descent {
+		folder := a.Path
+		for len(folder) > 1 && baseOf(folder) != baseOf(unit.Path) {
+			folder = dirOf(folder)
+		}
+		if len(folder) > 1 && !slices.Contains(parts, folder) {
+			parts = append(parts, folder)
+		}
+	}
+	return parts
+}
+
+// searchSources applies rule 2 to a result, and back through the stages to its sources.
+func (s *stageSearch) searchSources(n *inode) error {
+	for range fs.MaxChain {
+		made := n.Origin
+		if made.Path == "" || made.Trigger == s.reader.Trigger {
+			return nil
+		}
+
+		replaces := func(e *Open) bool {
+			p := e.Event.Path
+			isForSource := p == made.Path || e.Event.Type == fs.EventFolder && Within(made.Path, p)
+			return !isForSource || began(&e.Invocation) >= s.reader.ID || s.offer(e, true)
+		}
+		// The index has the event of a marker under its folder.
+		source := fs.Invocation{Event: fs.Event{Type: fs.EventArrive, Path: made.Path}}
+		indexed := s.index.triggers.named(made.Trigger).ancestorOf(&source).Path
+		if more, err := s.index.search(s.r, made.Trigger, indexed, false, replaces); !more || err != nil {
+			return err
+		}
+
+		_, ino, err := entryAt(s.r, made.Path)
+		if ino == 0 { // a call has moved the source away
+			ino = made.Ino
+		}
+		if err != nil || ino == n.Ino {
+			return err
+		}
+		if n, err = getInode(s.r, ino); err != nil {
+			return unlessNotFound(err)
+		}
+	}
+	return nil
+}
