@@ -54,7 +54,7 @@ var allowed = map[string]string{
 	"fs/disk":                        "fs fs/disk/...",
 	"fs/funcapi":                     "fs fs/funcapi/chain",
 	"fs/funcapi/chain":               "fs",
-	"fs/funcapi/wait":                "",
+	"fs/funcapi/wait":                "fs",
 	"fs/glob":                        "",
 	"fs/internal/grant":              "fs",
 	"fs/internal/replay":             "fs",

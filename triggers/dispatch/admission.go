@@ -130,6 +130,7 @@ func (a *admission) add(v *admit.Verdict, spec *script.Spec) {
 		a.notes += "wakefs: " + note + "\n"
 	}
 
+	a.pass.Stages = fs.StageQuery{Upstream: v.Upstream, Except: append(a.pass.Stages.Except, v.Past.Except...)}
 	a.call = append(a.call, *v.Inv)
 	a.shown = append(a.shown, shown)
 }
@@ -146,10 +147,10 @@ func sharesReadyRule(spec *script.Spec, e *fs.Event) bool {
 // judgeEvent returns the verdict on an invocation, and enters a wait for a file in the table.
 // behind holds the later invocations of its call.
 func (d *Dispatcher) judgeEvent(c *activeCall, spec *script.Spec, inv *fs.Invocation, behind []fs.Invocation) admit.Verdict {
-	var awaited []fs.Pre
+	var entered *admit.Verdict
 	for {
 		d.mu.Lock()
-		v := admit.Verdict{Inv: inv, Past: d.mu.q.WaitOf(inv)}
+		v := admit.Verdict{Inv: inv, Past: d.mu.q.WaitOf(inv), Upstream: d.mu.stages.upstreamOf(inv.Trigger)}
 		d.mu.Unlock()
 
 		if err := d.judge.Decide(c.ctx, &c.trigger, spec, &v, behind); err != nil {
@@ -162,13 +163,16 @@ func (d *Dispatcher) judgeEvent(c *activeCall, spec *script.Spec, inv *fs.Invoca
 		}
 
 		// The table sees only the changes from the entry on. A second look covers the time before.
-		if awaited != nil && slices.EqualFunc(awaited, v.Reads, sameItem) {
+		if entered != nil && entered.Awaited == v.Awaited && slices.EqualFunc(entered.Reads, v.Reads, sameItem) {
 			return v
 		}
-		awaited = v.Reads
+		entered = &v
 
 		d.mu.Lock()
-		d.mu.q.Park(inv, sched.Wait{Reason: v.Wait}, awaited, d.now())
+		d.mu.q.Park(inv, sched.Wait{Reason: v.Wait}, v.Reads, d.now())
+		if v.Awaited.ID != 0 && !d.mu.q.Await(inv, v.Awaited) {
+			entered = nil
+		}
 		d.mu.Unlock()
 	}
 }

@@ -74,6 +74,7 @@ type Dispatcher struct {
 		nextDue     int64                           // the earliest of those; 0 if there is none
 		nextWakeup  int64                           // when the timer loop wakes next, by now
 		triggers    map[string]fs.Trigger
+		stages      stageMap
 		saves       saveTable
 		unfinished  unfinishedLetters
 		unselected  map[string]unselected // by trigger
@@ -217,6 +218,9 @@ func (d *Dispatcher) timerLoop(ctx context.Context) {
 			if err := d.Rescan(ctx); err != nil && ctx.Err() == nil {
 				d.o.Log.Warn("cannot rescan the queue of invocations; retrying", "err", err)
 			}
+			if err := d.ReviewStages(ctx, reviewedStages); err != nil && ctx.Err() == nil {
+				d.o.Log.Warn("cannot check the events that other functions wait for; retrying", "err", err)
+			}
 		}
 		if err := d.schedule(ctx); err != nil && ctx.Err() == nil {
 			d.o.Log.Warn("cannot queue a scheduled event; retrying", "err", err)
@@ -339,6 +343,7 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.mu.q.Configure(rules)
+	d.mu.stages = newStageMap(list, all)
 	d.passes.Configure(list)
 	for name, t := range m {
 		if old, ok := d.mu.triggers[name]; ok && t.Stats.Dead < old.Stats.Dead {

@@ -48,6 +48,11 @@ func (d *Dispatcher) awaitFile(ctx context.Context, a *admission, met *gate.Obst
 		return d.delay(a.call, w) // the rest of a batch goes on
 	}
 
+	if met.Awaited != nil { // each event asks again for itself, by the inode
+		w.Met = met
+		return d.delay(a.call, w)
+	}
+
 	var err error
 	met.RealPath, err = d.o.Meta.Path(ctx, met.Ino)
 	if registry.IgnoreGone(err) != nil {

@@ -27,6 +27,8 @@ type NeededGrants struct {
 	HTTP     bool   // the same HTTP allowlist as the leader's
 	Scales   bool   // see script.Spec.Scales
 	Usage    string // see script.Spec.Usage
+
+	Read, Write []string // those of script.Spec
 }
 
 // GrantsOf returns what a function needs when it runs as its owner.
@@ -40,6 +42,7 @@ func GrantsOf(t *fs.Trigger, s *script.Spec) NeededGrants {
 func GrantsOfSpec(version string, s *script.Spec) NeededGrants {
 	return NeededGrants{
 		function: s.Name, Version: version, Grants: worker.Needs(s), HTTP: len(s.HTTP) > 0, Scales: s.Scales, Usage: s.Usage,
+		Read: s.Read, Write: s.Write,
 	}
 }
 

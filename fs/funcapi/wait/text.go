@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"strconv"
+
+	"github.com/wakefs/wakefs/fs"
 )
 
 // Text returns the sentence for a person. A file without a Path is called "another file".
@@ -12,6 +14,8 @@ func (r Reason) Text() string {
 	if r.Path != "" {
 		file = strconv.Quote(r.Path)
 	}
+
+	function := cmp.Or(r.Function, "another function")
 
 	switch r.Cause {
 	case Disabled:
@@ -44,6 +48,13 @@ func (r Reason) Text() string {
 		return r.withDetail("it waits until " + file + " is written again, which is unfinished")
 	case UsedFile:
 		return "it waits until " + file + " is sent again too, since an earlier call has used that file"
+	case Stage:
+		return "it waits for " + function + ", which has yet to handle " + file
+	case FailedStage:
+		if r.Detail == string(fs.FileRejected) {
+			return "it waits for " + function + ", which has rejected " + file
+		}
+		return "it waits for " + function + ", which has failed on " + file
 	case Lock:
 		return file + " is in use on a mount; the call waits until that has closed or unlocked it"
 

@@ -7,6 +7,8 @@ package wait
 import (
 	"slices"
 	"time"
+
+	"github.com/wakefs/wakefs/fs"
 )
 
 // A Cause is what an event waits for, without using up an attempt. The values appear in JSON.
@@ -43,6 +45,13 @@ const (
 	Lock           Cause = "lock"            // on a mount, of a file that a program wants to write
 )
 
+// The causes that have a Function, and the Path of its event. If that event waits for a third
+// function, they name the last event of the chain.
+const (
+	Stage       Cause = "stage"        // the event is queued or running
+	FailedStage Cause = "failed-stage" // the event needs a person; Detail is "failed" or "rejected"
+)
+
 // The causes that follow from the queue and from the function's directives.
 const (
 	Retry       Cause = "retry" // Number is the next attempt
@@ -66,6 +75,9 @@ func (c Cause) OfFile() bool {
 	return c == MissingFile || c == OpenFile || c == UnfinishedFile || c == UsedFile
 }
 
+// OfStage reports whether another function has yet to finish its work.
+func (c Cause) OfStage() bool { return c == Stage || c == FailedStage }
+
 // A Reason is a Cause with its particulars. The zero value means that nothing waits.
 type Reason struct {
 	Cause  Cause  `json:"cause"`
@@ -73,6 +85,16 @@ type Reason struct {
 	Own    bool   `json:"own,omitempty"`    // Path is the event's own file
 	Detail string `json:"detail,omitempty"` // free text, which may have control characters
 	Number int    `json:"number,omitempty"`
+
+	Function string `json:"function,omitempty"`
+}
+
+// ForStage returns the Reason of an event that waits for another function's.
+func ForStage(e *fs.OpenEvent) Reason {
+	if e.State == fs.FileWaiting {
+		return Reason{Cause: Stage, Function: e.Trigger, Path: e.Path}
+	}
+	return Reason{Cause: FailedStage, Function: e.Trigger, Path: e.Path, Detail: string(e.State)}
 }
 
 // ForMetadata returns the Reason of an event that could not be judged or updated.

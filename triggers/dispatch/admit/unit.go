@@ -25,25 +25,34 @@ type contents struct {
 
 // judgeUnit applies the rules about the parts of a unit.
 func (j *Judge) judgeUnit(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict) error {
-	seen, err := j.judgeParts(ctx, t, spec, v)
-	if err != nil || v.Action != RunEvent {
+	// This look is cheap, and spares a unit with many parts the next one each time that it is woken.
+	err := j.judgeStages(ctx, v, 0)
+	var seen contents
+	if err == nil && v.Action == RunEvent {
+		if seen, err = j.judgeParts(ctx, t, spec, v); v.Action != RunEvent {
+			return err
+		}
+	}
+	if err != nil {
 		return err
 	}
 
-	// Only now: by the time that a part is whole, the arrival that it causes is queued.
+	// Only now: by the time that a part is whole, the arrivals that it causes are queued.
 	later, err := j.Arrivals.Later(ctx, j.Meta, v.Inv)
-	switch {
-	case err != nil:
-		return err
-	case later != 0:
+	if err == nil && later != 0 {
 		v.DropFor(later)
-	case !v.Inv.Event.IsFolderArrival():
+	}
+	if err == nil && v.Action == RunEvent {
+		err = j.judgeStages(ctx, v, 0)
+	}
+	switch {
+	case err != nil || v.Action != RunEvent || !v.Inv.Event.IsFolderArrival():
+		return err
 	case seen.newest == "":
 		v.set(DropEvent, "the folder has no file")
-	default:
-		return j.judgeRepetition(ctx, t, spec, v, seen.newest)
+		return nil
 	}
-	return nil
+	return j.judgeRepetition(ctx, t, spec, v, seen.newest)
 }
 
 // judgeParts looks at the parts with the rights and the confinement of a call.

@@ -22,6 +22,7 @@ import (
 //	a later arrival is queued     dropped, if it has met a writer   dropped
 //	its file has a writer         waits                             waits
 //	its file is unfinished        - (the log says so)               held for a person
+//	a stage is at work on a part  -                                 waits
 //	a mate is not whole           -                                 waits
 //	its folder may be a late part -                                 refused
 //	its content is handled once   dropped                           dropped
@@ -57,15 +58,17 @@ const (
 
 // A Verdict is the decision about one invocation.
 type Verdict struct {
-	Inv  *fs.Invocation
-	Past sched.Wait // its latest wait
+	Inv      *fs.Invocation
+	Past     sched.Wait // its latest wait
+	Upstream []string   // see fs.StageQuery
 
-	Action action
-	Reason string      // for a person; a drop without one is not logged
-	Stage  fs.Stage    // of RefuseEvent
-	Skip   fs.Skip     // of DropEvent, if no other event stands for it
-	Wait   wait.Reason // of ParkEvent and RetryEvent
-	Notes  []string    // for the log of its call
+	Action  action
+	Reason  string       // for a person; a drop without one is not logged
+	Stage   fs.Stage     // of RefuseEvent
+	Skip    fs.Skip      // of DropEvent, if no other event stands for it
+	Wait    wait.Reason  // of ParkEvent and RetryEvent
+	Awaited fs.OpenEvent // of ParkEvent, if it waits for another function
+	Notes   []string     // for the log of its call
 
 	// These two are those of fs.Requeue.
 	Overtaken bool
@@ -308,6 +311,10 @@ func (j *Judge) judgeObstacle(ctx context.Context, v *Verdict) error {
 		return nil
 	}
 
+	if met.Awaited != nil {
+		return j.judgeStages(ctx, v, met.Ino)
+	}
+
 	view, done := ViewAs(ctx, j.Meta, fs.Cred{})
 	defer done()
 
@@ -321,6 +328,19 @@ func (j *Judge) judgeObstacle(ctx context.Context, v *Verdict) error {
 	v.await(f.Obstacle)
 	v.dependOn(view.Tx().Pre)
 	return nil
+}
+
+// judgeStages applies the rules of fs/stage.go. result is that of fs.StageQuery.
+func (j *Judge) judgeStages(ctx context.Context, v *Verdict, result fs.Ino) (err error) {
+	if len(v.Upstream) == 0 {
+		return nil
+	}
+
+	q := &fs.StageQuery{Readers: []fs.InvocationID{v.Inv.ID}, Upstream: v.Upstream, Result: result, Except: v.Past.Except}
+	if v.Awaited, err = j.Meta.Awaited(ctx, q); v.Awaited.ID != 0 {
+		v.Action, v.Wait = ParkEvent, wait.ForStage(&v.Awaited)
+	}
+	return err
 }
 
 func (v *Verdict) dependOn(reads []fs.Pre) {

@@ -8,11 +8,14 @@ import (
 	"github.com/wakefs/wakefs/fs/funcapi/wait"
 )
 
-// An Obstacle is a file that is not whole: it is missing, has a writer, or is unfinished.
+// An Obstacle is a file that is not whole: it is missing, has a writer, is unfinished, or is a
+// result that is about to be replaced.
 type Obstacle struct {
 	Path       string `json:"path"`
 	Ino        fs.Ino `json:"ino,omitempty"`        // 0: it is missing
 	Unfinished string `json:"unfinished,omitempty"` // how its writer has broken off
+	// Awaited is the event of another function that has to end first, or nil.
+	Awaited *fs.OpenEvent `json:"awaited,omitempty"`
 	// RealPath is Path without symbolic links. The leader sets it for an obstacle that a call has
 	// met.
 	RealPath string `json:"-"`
@@ -21,6 +24,8 @@ type Obstacle struct {
 // Reason says why an event waits.
 func (o *Obstacle) Reason() wait.Reason {
 	switch {
+	case o.Awaited != nil: // the log of the call must not name a file that its owner cannot see
+		return wait.Reason{Cause: wait.Stage, Function: o.Awaited.Trigger}
 	case o.Ino == 0:
 		return wait.Reason{Cause: wait.MissingFile, Path: o.Path}
 	case o.Unfinished != "":

@@ -12,6 +12,8 @@ type Pass struct {
 	Judged []fs.Pre
 	// HalfWritten has the events for fs.Ack.HalfWritten.
 	HalfWritten []fs.InvocationID
+	// Stages is what the call asks before it reads a file, without Readers and Result.
+	Stages fs.StageQuery
 }
 
 // Covers reports whether a call with these reads has seen what was judged. A file that the call has
@@ -35,9 +37,9 @@ func (p *Pass) Covers(reads []fs.Pre) bool {
 	return true
 }
 
-// Append encodes the pass as a framed record.
+// Append encodes the pass as two framed records. Release 0.10.0 reads and writes only the first.
 func (p *Pass) Append(b []byte) []byte {
-	return fs.AppendRecord(b, func(b []byte) []byte {
+	b = fs.AppendRecord(b, func(b []byte) []byte {
 		b = fs.AppendBool(b, p.Ready)
 		b = fs.AppendBool(b, p.Waited)
 		b = (&fs.Tx{Pre: p.Judged}).Append(b)
@@ -46,6 +48,7 @@ func (p *Pass) Append(b []byte) []byte {
 		}
 		return b
 	})
+	return p.Stages.Append(b)
 }
 
 // Decode reads what Append wrote.
@@ -63,4 +66,5 @@ func (p *Pass) Decode(d *fs.Decoder) {
 	if d.Err == nil {
 		d.Err = r.Err
 	}
+	p.Stages.Decode(d)
 }

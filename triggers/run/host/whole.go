@@ -29,6 +29,9 @@ type whole struct {
 	// a steady stream of uploads, a call that reads a whole folder would otherwise never succeed.
 	hideAfter int64
 	found     *gate.Obstacle
+
+	stages  fs.StageQuery   // without a Result
+	current map[fs.Ino]bool // the files for which it has found nothing to wait for
 }
 
 // Admit applies the checks to a queued call.
@@ -38,7 +41,10 @@ func (h *Host) Admit(call []fs.Invocation, pass *gate.Pass) {
 	w.inodes = make(map[fs.Ino]bool)
 	w.paths = make(map[string]bool)
 
+	w.stages = pass.Stages
+
 	for i := range call {
+		w.stages.Readers = append(w.stages.Readers, call[i].ID)
 		e := &call[i].Event
 		put(&h.inputs.eventInos, e.Path, e.Ino)
 		if e.Type != fs.EventArrive {
@@ -87,8 +93,8 @@ func (h *Host) mayUse(name string, a *fs.Attr) error {
 	if h.whole.owns(name, a.Ino) { // the gate has decided about its mark
 		return h.mayDestroy(name, a)
 	}
-	if !h.whole.ready {
-		return nil
+	if err := h.checkCurrent(name, a); err != nil || !h.whole.ready {
+		return err
 	}
 
 	obstacle, err := gate.View{Speculation: h.spec, Outside: h.meta}.Inspect(h.ctx, name, a)
@@ -96,6 +102,25 @@ func (h *Host) mayUse(name string, a *fs.Attr) error {
 		return err
 	}
 	return h.whole.stop(obstacle)
+}
+
+// checkCurrent keeps the call from a result that is about to be replaced (fs/stage.go). Once the
+// call has read the file, a replacement makes it conflict.
+func (h *Host) checkCurrent(name string, a *fs.Attr) error {
+	w := &h.whole
+	_, isEventFile := h.inputs.eventInos[name]
+	if len(w.stages.Upstream) == 0 || w.current[a.Ino] || isEventFile || !a.IsRegular() {
+		return nil
+	}
+
+	q := w.stages
+	q.Result = a.Ino
+	// An error is an obstacle too, since the function might go on without the file.
+	if e, err := h.meta.Awaited(h.ctx, &q); e.ID != 0 || err != nil {
+		return w.stop(&gate.Obstacle{Path: name, Ino: a.Ino, Awaited: &e})
+	}
+	put(&w.current, a.Ino, true)
+	return nil
 }
 
 // Tolerates reports whether a file that is not whole holds up nothing, unless a rule or a need

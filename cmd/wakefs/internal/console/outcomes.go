@@ -159,6 +159,12 @@ func (r *request) describe(from *admin.Outcome, own bool) fileOutcome {
 	switch w := from.Wait; {
 	case from.Late != "" && r.mayName(from.Late, from, false):
 		o.Note = inFolder(from.Late) + " came after this folder had been processed."
+	case w.Cause == wait.Stage:
+		o.Note = "It waits for an earlier stage to finish."
+	case w.Cause == wait.FailedStage && r.mayName(w.Path, from, false):
+		o.Note = "It waits for " + inFolder(w.Path) + ", which could not be processed."
+	case w.Cause == wait.FailedStage:
+		o.Note = "It waits for another file, which could not be processed."
 	case !w.Cause.OfFile() || w.Own:
 	case !r.mayName(w.Path, from, w.Cause == wait.MissingFile):
 		o.Note = "It waits for another file."

@@ -50,10 +50,11 @@ type Queue struct {
 	rules     map[string]Rule                    // by trigger
 	parked    map[fs.InvocationID]*fs.Invocation // they wait for files
 	awaited   feedindex.Index                    // those, and the picked ones that are going to
-	free      Capacity                           // of the current pick
-	floor     int64                              // virtual time of the owner served last
-	overtaken int                                // see maxOvertaken
-	nextJob   int64                              // no job starts before it; see jobSpacing
+	stages    stageWaits
+	free      Capacity // of the current pick
+	floor     int64    // virtual time of the owner served last
+	overtaken int      // see maxOvertaken
+	nextJob   int64    // no job starts before it; see jobSpacing
 	timeline  timeline
 	meters    meters
 	demands   map[fs.InvocationID]demand // of running calls under a CPU limit, by first invocation

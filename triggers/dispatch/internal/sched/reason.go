@@ -11,7 +11,7 @@ import (
 func (q *Queue) Why(inv *fs.Invocation, now int64, idle bool) wait.Reason {
 	l, r := q.lane(inv.Trigger), q.rules[inv.Trigger]
 	if w := q.WaitOf(inv); q.awaited.Has(inv.ID) || w.Until > now {
-		return w.Reason
+		return q.reasonOf(inv.ID, &w)
 	}
 	if w, held := l.hold(now); held {
 		return w.Reason

@@ -16,6 +16,7 @@ import (
 //	it waits for                  until                          keeps its order keys
 //	a saved version               Resume                         yes
 //	a file                        Changed names what was read    no
+//	another function's event      that ends; see stages.go       no
 //	settling                      its time                       no
 //	a retry, a server, a node     its time; see hasten.go        yes
 //
@@ -31,10 +32,11 @@ type Wait struct {
 	Shortage Shortage
 
 	// The Queue carries these over from the invocation's earlier waits.
-	Since   int64          // since when it has waited without an interruption
-	Ran     bool           // the function has been called for it
-	ForFile bool           // it has waited for a file
-	Met     *gate.Obstacle // the last file that its call was kept from, or nil
+	Since   int64             // since when it has waited without an interruption
+	Ran     bool              // the function has been called for it
+	ForFile bool              // it has waited for a file
+	Met     *gate.Obstacle    // the last file that its call was kept from, or nil
+	Except  []fs.InvocationID // see Await
 }
 
 // needsAttention reports whether a person should learn of the wait if it lasts. A log may stay open
@@ -59,6 +61,7 @@ func (q *Queue) Postpone(call []fs.Invocation, w Wait, now int64) {
 func (q *Queue) Park(inv *fs.Invocation, w Wait, reads []fs.Pre, now int64) {
 	w.ForFile = true
 	q.enter(inv, w, now)
+	q.stopAwaiting(inv.ID)
 	q.awaited.Put(inv.ID, reads)
 }
 
@@ -72,6 +75,7 @@ func (q *Queue) enter(inv *fs.Invocation, w Wait, now int64) {
 	}
 	w.Ran = w.Ran || last.Ran
 	w.ForFile = w.ForFile || last.ForFile
+	w.Except = last.Except
 	if w.Met == nil {
 		w.Met = last.Met
 	}
@@ -97,7 +101,7 @@ func (q *Queue) ran(inv *fs.Invocation) bool { return inv.Retrying() || q.WaitOf
 
 // Admit records that a picked invocation waits for no file any more.
 func (q *Queue) Admit(inv *fs.Invocation) {
-	q.awaited.Delete(inv.ID)
+	q.stopAwaiting(inv.ID)
 	w := q.lane(inv.Trigger).waits[inv.ID]
 	if w != nil && w.Until == 0 {
 		w.Reason = wait.Reason{}
@@ -114,7 +118,7 @@ func (q *Queue) Changed(ch fs.Change) bool {
 // Wake ends the waits of invocations for files.
 func (q *Queue) Wake(ids []fs.InvocationID) {
 	for _, id := range ids {
-		q.awaited.Delete(id)
+		q.stopAwaiting(id)
 		if inv := q.parked[id]; inv != nil {
 			delete(q.parked, id)
 			l := q.lane(inv.Trigger)
@@ -162,6 +166,7 @@ func (q *Queue) Overtaken(inv *fs.Invocation) (ids []fs.InvocationID) {
 // forget removes all traces of an invocation that has ended.
 func (q *Queue) forget(l *lane, inv *fs.Invocation) {
 	q.unload(l, inv)
+	q.WakeWaitersOf(inv.Trigger, inv.Event.Path)
 	delete(l.waits, inv.ID)
 	delete(l.raised, inv.ID)
 	delete(l.tried, inv.ID)
@@ -170,7 +175,7 @@ func (q *Queue) forget(l *lane, inv *fs.Invocation) {
 // unload removes all traces of an invocation, except for its wait.
 func (q *Queue) unload(l *lane, inv *fs.Invocation) {
 	q.yield(inv)
-	q.awaited.Delete(inv.ID)
+	q.stopAwaiting(inv.ID)
 	delete(q.known, inv.ID)
 	delete(l.stepping, inv.ID)
 	l.leaveLine(inv)
@@ -235,9 +240,18 @@ func (q *Queue) LongestWait(trigger string, now int64) (longest Wait, ok bool) {
 		longest, ok = l.hold(now)
 	}
 
-	for id, w := range l.waits {
-		if w.needsAttention(now) && (!ok || w.Since < longest.Since) && q.known[id] {
-			longest, ok = *w, true
+	for id, entry := range l.waits {
+		w := *entry
+		if w.Reason = q.reasonOf(id, entry); !w.needsAttention(now) || !q.known[id] {
+			continue
+		}
+
+		// A stage that is still at work needs nobody, and reports its own waits.
+		if w.Cause == wait.Stage || w.Cause.OfStage() && !q.awaited.Has(id) {
+			continue
+		}
+		if !ok || w.Since < longest.Since {
+			longest, ok = w, true
 		}
 	}
 	return longest, ok

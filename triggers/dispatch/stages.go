@@ -1,0 +1,108 @@
+package dispatch
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/bmatcuk/doublestar/v4"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/run"
+	"github.com/wakefs/wakefs/triggers/run/host"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// This file says which functions a call may have to wait for (fs/stage.go), and ends such waits
+// after changes that no call has made.
+
+// A stage has the folders of a function. Those of a function that is not confined are the root.
+type stage struct {
+	wakes  []string // a change in them may wake it
+	reads  []string
+	writes []string // without its state
+}
+
+func stageOf(t *fs.Trigger, n *run.NeededGrants) (s stage) {
+	for _, on := range t.On {
+		for _, glob := range on.Globs {
+			folder, _ := doublestar.SplitPattern(glob)
+			s.wakes = append(s.wakes, folder)
+		}
+	}
+
+	s.reads = slices.Concat(n.Read, n.Write)
+	if len(s.reads) == 0 {
+		return stage{s.wakes, []string{"/"}, []string{"/"}}
+	}
+	s.writes = slices.DeleteFunc(slices.Clone(n.Write), func(p string) bool { return script.Within(p, host.StateOf(t.Name)) })
+	return s
+}
+
+// stageMap has the stages of the live functions, other than watches.
+type stageMap struct {
+	byName   map[string]stage
+	upstream map[string][]string // the results of upstreamOf
+}
+
+func newStageMap(list []fs.Trigger, all map[string]run.NeededGrants) stageMap {
+	m := stageMap{make(map[string]stage), make(map[string][]string)}
+	for i := range list {
+		if n, ok := all[list[i].Name]; ok {
+			m.byName[list[i].Name] = stageOf(&list[i], &n)
+		}
+	}
+	return m
+}
+
+// upstreamOf implements fs.StageQuery.Upstream: the other functions that may write where a function
+// may read, or where they would wake one of those. The caller must not change the result.
+func (m stageMap) upstreamOf(name string) []string {
+	found, known := m.upstream[name]
+	if known || len(m.byName) < 2 {
+		return found
+	}
+
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(m.byName)), func(other string) bool { return other == name })
+	for targets := slices.Clone(m.byName[name].reads); len(targets) > 0; {
+		target := targets[0]
+		targets = targets[1:]
+		overlaps := func(folder string) bool { return script.Within(folder, target) || script.Within(target, folder) }
+
+		others = slices.DeleteFunc(others, func(other string) bool {
+			s := m.byName[other]
+			if !slices.ContainsFunc(s.writes, overlaps) {
+				return false
+			}
+			found, targets = append(found, other), append(targets, s.wakes...)
+			return true
+		})
+	}
+	m.upstream[name] = found
+	return found
+}
+
+// reviewedStages is how many awaited events the timer loop checks at once.
+const reviewedStages = 256
+
+// ReviewStages ends the waits for events that have changed without a call, as when a person has
+// retried or dismissed one. It checks up to limit events.
+func (d *Dispatcher) ReviewStages(ctx context.Context, limit int) error {
+	d.mu.Lock()
+	awaited := d.mu.q.AwaitedEvents(limit)
+	d.mu.Unlock()
+
+	for _, e := range awaited {
+		now, err := d.o.Meta.Awaited(ctx, &fs.StageQuery{Event: e.ID})
+		if err != nil {
+			return err
+		}
+		if now.State != e.State || now.Trigger != e.Trigger {
+			d.mu.Lock()
+			d.mu.q.WakeWaitersOf(e.Trigger, e.Path)
+			d.mu.cond.Broadcast()
+			d.mu.Unlock()
+		}
+	}
+	return nil
+}
