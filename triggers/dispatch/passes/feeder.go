@@ -150,6 +150,10 @@ func (f *Feeder) round(ctx context.Context) error {
 				delete(f.functions, t.Name)
 				continue
 			}
+			// A former leader may have begun a pass through this one, after the passes were read.
+			if fn := f.functions[t.Name]; fresh && fn != nil && len(fn.records) == 0 {
+				delete(f.functions, t.Name)
+			}
 			if fn := f.functions[t.Name]; fn == nil || len(fn.records) > 0 {
 				err := f.changeNow(ctx, t.Name, func(fn *function) error { return fn.advance(ctx, t, fresh) })
 				failed = errors.Join(failed, err)
