@@ -13,7 +13,7 @@ package fs
 type Ancestor struct {
 	ID      InvocationID // of several events, the first
 	Trigger string       // "" for several events
-	Path    string       // "" if the event had no file
+	Path    string       // "" if the event had no file, or only its ID matters
 	Reach   Reach
 }
 
@@ -37,8 +37,6 @@ type StageQuery struct {
 	// other function has made.
 	Result Ino
 	Except []InvocationID // events that wait for the call themselves
-
-	Event InvocationID // instead of all these: asks whether this event is still open
 }
 
 // An OpenEvent is what a call waits for. It is zero if there is none.
@@ -67,7 +65,7 @@ func (a *Ancestor) Decode(d *Decoder) {
 // Append encodes the StageQuery as a framed record.
 func (q *StageQuery) Append(b []byte) []byte {
 	return AppendRecord(b, func(b []byte) []byte {
-		b = appendIDs(appendIDs(AppendUint(AppendUint(b, q.Event), q.Result), q.Readers), q.Except)
+		b = appendIDs(appendIDs(AppendUint(b, q.Result), q.Readers), q.Except)
 		b = AppendUint(b, uint(len(q.Upstream)))
 		for _, name := range q.Upstream {
 			b = AppendBytes(b, name)
@@ -79,7 +77,7 @@ func (q *StageQuery) Append(b []byte) []byte {
 // Decode reads what Append wrote.
 func (q *StageQuery) Decode(d *Decoder) {
 	r := d.Record()
-	*q = StageQuery{Event: InvocationID(r.Uint()), Result: Ino(r.Uint()), Readers: decodeIDs(&r), Except: decodeIDs(&r)}
+	*q = StageQuery{Result: Ino(r.Uint()), Readers: decodeIDs(&r), Except: decodeIDs(&r)}
 	for range r.Count() {
 		q.Upstream = append(q.Upstream, r.String())
 	}

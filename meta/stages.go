@@ -45,9 +45,6 @@ func readStages[T any](ctx context.Context, n *Node, f func(kv.Reader, *state.St
 
 // Awaited implements fs.Invocations.
 func (svc *service) Awaited(ctx context.Context, q *fs.StageQuery) (fs.OpenEvent, error) {
-	if q.Event != 0 {
-		return readAccepted(svc.n, func(r kv.Reader) (fs.OpenEvent, error) { return state.OpenEventOf(r, q.Event) })
-	}
 	if q.Result != 0 { // most files are none, and need no index
 		isResult, err := readAccepted(svc.n, func(r kv.Reader) (bool, error) { return state.IsResult(r, q.Result) })
 		if !isResult || err != nil {

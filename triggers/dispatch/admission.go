@@ -163,7 +163,7 @@ func (d *Dispatcher) judgeEvent(c *activeCall, spec *script.Spec, inv *fs.Invoca
 		}
 
 		// The table sees only the changes from the entry on. A second look covers the time before.
-		if entered != nil && entered.Awaited == v.Awaited && slices.EqualFunc(entered.Reads, v.Reads, sameItem) {
+		if entered != nil && entered.Awaited.OpenEvent == v.Awaited.OpenEvent && slices.EqualFunc(entered.Reads, v.Reads, sameItem) {
 			return v
 		}
 		entered = &v

@@ -12,7 +12,7 @@
 //     order keys of its events.
 //  4. Admit. The call waits for a saved script (saves.go). Package admit then judges each event by
 //     the present state of its files: the event runs, waits, is dropped, or becomes a dead letter
-//     (admission.go, unfinished.go).
+//     (admission.go, unfinished.go). It may also wait for another function's event (stages.go).
 //  5. Run. This node or another calls the function in an optimistic transaction (remote.go,
 //     places.go, package run).
 //  6. Commit. If the function has succeeded, that node proposes one Tx with its reads as

@@ -9,21 +9,20 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/run"
-	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // This file says which functions a call may have to wait for (fs/stage.go), and ends such waits
 // after changes that no call has made.
 
-// A stage has the folders of a function. Those of a function that is not confined are the root.
-type stage struct {
+// A footprint has the folders of a function. Those of a function that is not confined are the root.
+type footprint struct {
 	wakes  []string // a change in them may wake it
 	reads  []string
 	writes []string // without its state
 }
 
-func stageOf(t *fs.Trigger, n *run.NeededGrants) (s stage) {
+func footprintOf(t *fs.Trigger, n *run.NeededGrants) (s footprint) {
 	for _, on := range t.On {
 		for _, glob := range on.Globs {
 			folder, _ := doublestar.SplitPattern(glob)
@@ -31,25 +30,24 @@ func stageOf(t *fs.Trigger, n *run.NeededGrants) (s stage) {
 		}
 	}
 
-	s.reads = slices.Concat(n.Read, n.Write)
+	s.reads, s.writes = n.Reads, n.Writes
 	if len(s.reads) == 0 {
-		return stage{s.wakes, []string{"/"}, []string{"/"}}
+		s.reads, s.writes = []string{"/"}, []string{"/"}
 	}
-	s.writes = slices.DeleteFunc(slices.Clone(n.Write), func(p string) bool { return script.Within(p, host.StateOf(t.Name)) })
 	return s
 }
 
-// stageMap has the stages of the live functions, other than watches.
+// stageMap has the footprints of the live functions, other than watches.
 type stageMap struct {
-	byName   map[string]stage
+	byName   map[string]footprint
 	upstream map[string][]string // the results of upstreamOf
 }
 
 func newStageMap(list []fs.Trigger, all map[string]run.NeededGrants) stageMap {
-	m := stageMap{make(map[string]stage), make(map[string][]string)}
+	m := stageMap{make(map[string]footprint), make(map[string][]string)}
 	for i := range list {
 		if n, ok := all[list[i].Name]; ok {
-			m.byName[list[i].Name] = stageOf(&list[i], &n)
+			m.byName[list[i].Name] = footprintOf(&list[i], &n)
 		}
 	}
 	return m
@@ -82,24 +80,28 @@ func (m stageMap) upstreamOf(name string) []string {
 	return found
 }
 
-// reviewedStages is how many awaited events the timer loop checks at once.
+// reviewedStages is how many waits the timer loop checks at once.
 const reviewedStages = 256
 
-// ReviewStages ends the waits for events that have changed without a call, as when a person has
-// retried or dismissed one. It checks up to limit events.
+// ReviewStages ends the waits whose reasons have changed without a call, as when a person has
+// retried, dismissed or deleted a file. It checks up to limit waits.
 func (d *Dispatcher) ReviewStages(ctx context.Context, limit int) error {
 	d.mu.Lock()
-	awaited := d.mu.q.AwaitedEvents(limit)
+	waits := d.mu.q.StageWaits(limit)
+	for i := range waits { // a function may have other folders by now
+		waits[i].Query.Upstream = d.mu.stages.upstreamOf(waits[i].Waiter)
+	}
 	d.mu.Unlock()
 
-	for _, e := range awaited {
-		now, err := d.o.Meta.Awaited(ctx, &fs.StageQuery{Event: e.ID})
+	for i := range waits {
+		w := &waits[i]
+		now, err := d.o.Meta.Awaited(ctx, &w.Query)
 		if err != nil {
 			return err
 		}
-		if now.State != e.State || now.Trigger != e.Trigger {
+		if now != w.OpenEvent {
 			d.mu.Lock()
-			d.mu.q.WakeWaitersOf(e.Trigger, e.Path)
+			d.mu.q.WakeWaitersOf(w.Trigger, w.Path)
 			d.mu.cond.Broadcast()
 			d.mu.Unlock()
 		}

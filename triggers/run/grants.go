@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/run/egress"
+	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -28,7 +29,8 @@ type NeededGrants struct {
 	Scales   bool   // see script.Spec.Scales
 	Usage    string // see script.Spec.Usage
 
-	Read, Write []string // those of script.Spec
+	Reads  []string // the folders that it may read; none if it is not confined
+	Writes []string // those of them that it may write, other than its state
 }
 
 // GrantsOf returns what a function needs when it runs as its owner.
@@ -40,9 +42,10 @@ func GrantsOf(t *fs.Trigger, s *script.Spec) NeededGrants {
 
 // GrantsOfSpec returns what a script needs if root runs it.
 func GrantsOfSpec(version string, s *script.Spec) NeededGrants {
+	isState := func(folder string) bool { return script.Within(folder, host.StateOf(s.Name)) }
 	return NeededGrants{
 		function: s.Name, Version: version, Grants: worker.Needs(s), HTTP: len(s.HTTP) > 0, Scales: s.Scales, Usage: s.Usage,
-		Read: s.Read, Write: s.Write,
+		Reads: slices.Concat(s.Read, s.Write), Writes: slices.DeleteFunc(slices.Clone(s.Write), isState),
 	}
 }
 

@@ -182,6 +182,11 @@ func (q *txQueue) requeue(op *fs.Requeue, r *fs.OpResult) error {
 				return err
 			}
 		}
+		if op.Drop && op.Successor != 0 && q.revised() {
+			if err := q.bequeath(&inv, op.Successor); err != nil {
+				return err
+			}
+		}
 		if op.Drop && inv.Stage() != fs.StageInterrupted { // else they have ended
 			q.endSteps(&inv)
 		}

@@ -120,6 +120,21 @@ func depthOf(p string) (n int) {
 	return n
 }
 
+// bequeath makes the successor of an arrival that is dropped count as begun with that arrival. A
+// call that has waited for the one then waits for the other.
+func (q *txQueue) bequeath(dropped *fs.Invocation, successor fs.InvocationID) error {
+	var heir fs.Invocation
+	key := key1(nil, tagInvocation, successor)
+	if found, err := load(q.v, key, heir.Decode); !found || err != nil || began(&heir) <= began(dropped) {
+		return err
+	}
+
+	own := slices.DeleteFunc(heir.Descent, func(a fs.Ancestor) bool { return a == fs.Ancestor{ID: a.ID} })
+	heir.Descent = append([]fs.Ancestor{{ID: began(dropped)}}, own...)
+	q.set(key, heir.Append(nil))
+	return nil
+}
+
 // began returns the first invocation of the work that an invocation continues.
 func began(inv *fs.Invocation) fs.InvocationID {
 	id := inv.ID

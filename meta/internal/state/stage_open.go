@@ -81,7 +81,6 @@ func (q *txQueue) sweepRejections() error {
 type Open struct {
 	fs.Invocation
 	State fs.FileState // FileWaiting, FileFailed or FileRejected
-	aside bool         // its call has moved the rejected file out of the rules
 }
 
 // open returns nil if the rejection no longer stands.
@@ -95,11 +94,11 @@ func (k *keptRejection) open(r kv.Reader) (*Open, error) {
 		return nil, err
 	}
 
-	e := &Open{Invocation: k.inv, State: fs.FileRejected, aside: list[at].aside != 0}
+	e := &Open{Invocation: k.inv, State: fs.FileRejected}
 	if e.Trigger, err = triggerOfLedger(r, k.ledger); err != nil || e.Trigger == "" {
 		return nil, err
 	}
-	stands, err := isStillAt(r, k.inv.Event.Path, fs.Content{Ino: k.ino, Version: list[at].covers}, e.aside)
+	stands, err := isStillAt(r, k.inv.Event.Path, fs.Content{Ino: k.ino, Version: list[at].covers}, list[at].aside != 0)
 	if !stands {
 		return nil, err
 	}

@@ -15,27 +15,15 @@ func IsResult(r kv.Reader, ino fs.Ino) (bool, error) {
 	return err == nil && n.Origin.Trigger != "", wrapErr("awaited", "", unlessNotFound(err))
 }
 
-// OpenEventOf implements fs.StageQuery.Event.
-func OpenEventOf(r kv.Reader, id fs.InvocationID) (fs.OpenEvent, error) {
-	e, err := GetOpen(r, id)
-	if e == nil {
-		return fs.OpenEvent{}, wrapErr("awaited", "", err)
-	}
-	return e.brief(false), nil
-}
-
-func (e *Open) brief(byResult bool) fs.OpenEvent {
-	return fs.OpenEvent{ID: e.ID, Trigger: e.Trigger, Path: e.Event.Path, State: e.State, ByResult: byResult}
-}
-
 // Awaited implements fs.Invocations.Awaited. It prefers an event that needs no person, since a
-// correction of the file may be among those.
+// correction of the file may be among those, and then the newest.
 func (x *StageIndex) Awaited(r kv.Reader, q *fs.StageQuery) (fs.OpenEvent, error) {
 	s := stageSearch{index: x, r: r, q: q}
 	for _, id := range q.Readers {
 		var err error
 		if s.reader, err = GetInvocation(r, id); err == nil {
 			err = s.applyRules()
+			err = orElse(err, s.err)
 		}
 		if err != nil && fs.KindOf(err) != fs.KindNotFound {
 			return fs.OpenEvent{}, wrapErr("awaited", "", err)
@@ -52,7 +40,9 @@ type stageSearch struct {
 	r      kv.Reader
 	q      *fs.StageQuery
 	reader fs.Invocation
+	parts  []string // of its unit
 	found  fs.OpenEvent
+	err    error // of offer
 }
 
 func (s *stageSearch) applyRules() error {
@@ -65,7 +55,7 @@ func (s *stageSearch) applyRules() error {
 		return unlessNotFound(err)
 	}
 	// A delivery may have been sent again since the call was admitted.
-	if err := s.searchParts(); err != nil || s.found.ID != 0 {
+	if err := s.searchParts(); err != nil || s.err != nil || s.found.ID != 0 {
 		return err
 	}
 	return s.searchSources(n)
@@ -73,41 +63,72 @@ func (s *stageSearch) applyRules() error {
 
 // offer notes an event to which a rule applies, and reports whether to search on.
 func (s *stageSearch) offer(e *Open, byResult bool) (more bool) {
-	if slices.Contains(s.q.Except, e.ID) || s.isLeftOver(e) {
-		return true
+	var isLeftOver bool
+	if isLeftOver, s.err = s.isLeftOver(e); isLeftOver || s.err != nil || slices.Contains(s.q.Except, e.ID) {
+		return s.err == nil
 	}
-	if s.found.ID == 0 || e.State == fs.FileWaiting || e.ID < s.found.ID {
-		s.found = e.brief(byResult)
+
+	if s.found.ID == 0 || e.State == fs.FileWaiting || e.ID > s.found.ID {
+		s.found = fs.OpenEvent{ID: e.ID, Trigger: e.Trigger, Path: e.Event.Path, State: e.State, ByResult: byResult}
 	}
 	return e.State != fs.FileWaiting
 }
 
-// isLeftOver reports whether a file that was put aside came with an earlier version of the reader's
-// delivery. If the later version has that part too, the part has an event of its own.
-func (s *stageSearch) isLeftOver(e *Open) bool {
-	return e.aside && slices.ContainsFunc(e.Descent, func(earlier fs.Ancestor) bool {
-		return earlier.Trigger != "" && earlier.Path != "" && slices.ContainsFunc(s.reader.Descent, func(later fs.Ancestor) bool {
+// isLeftOver reports whether an event that needs a person descends from a part that the unit no
+// longer has. A part that its own call has put aside still counts, until the delivery comes again.
+func (s *stageSearch) isLeftOver(e *Open) (bool, error) {
+	if e.State == fs.FileWaiting {
+		return false, nil
+	}
+
+	isOfEarlierDelivery := slices.ContainsFunc(e.Descent, func(earlier fs.Ancestor) bool {
+		return earlier.Path != "" && !s.isOfPart(earlier) && slices.ContainsFunc(s.reader.Descent, func(later fs.Ancestor) bool {
 			return later.Trigger == earlier.Trigger && later.Path == earlier.Path && later.ID > earlier.ID
 		})
 	})
+	for _, a := range s.index.lineOf(&e.Invocation) {
+		if !s.isOfPart(a) {
+			continue
+		}
+		_, ino, err := entryAt(s.r, a.Path)
+		if err != nil {
+			return false, err
+		}
+		if ino != 0 {
+			continue
+		}
+
+		taken, err := mayHaveTaken(s.r, &a)
+		if !taken || isOfEarlierDelivery || err != nil {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
+// mayHaveTaken reports whether the call for an event may have moved or removed its file.
+func mayHaveTaken(r kv.Reader, a *fs.Ancestor) (bool, error) {
+	var s stats
+	if _, err := load(r, keyString(nil, tagStats, a.Trigger), s.decode); err != nil {
+		return false, err
+	}
+	x, err := s.sentAt(r, a.Path)
+	return x == nil || x.end.call != 0 && (x.removed || x.now != ""), err
 }
 
 // searchParts applies rule 1.
 func (s *stageSearch) searchParts() error {
-	parts := s.parts()
+	s.parts = s.partsOfReader()
 	concernsPart := func(e *Open) bool {
 		line := s.index.lineOf(&e.Invocation)
-		isOfPart := func(a fs.Ancestor) bool {
-			return slices.ContainsFunc(parts, func(part string) bool { return isAbout(&a, part) })
-		}
 
-		// Nested units end from the inside out, and two functions on one unit do not wait for each other.
+		// Nested units end from the inside out, and two functions on one unit run in any order.
 		own := &line[len(line)-1]
-		encloses := own.Reach == fs.ReachUnit && Within(parts[0], own.Path)
-		return encloses || !slices.ContainsFunc(line, isOfPart) || s.offer(e, false)
+		encloses := own.Reach == fs.ReachUnit && Within(s.parts[0], own.Path)
+		return encloses || !slices.ContainsFunc(line, s.isOfPart) || s.offer(e, false)
 	}
 
-	for _, part := range parts {
+	for _, part := range s.parts {
 		for _, trigger := range s.q.Upstream {
 			if more, err := s.index.search(s.r, trigger, part, true, concernsPart); !more || err != nil {
 				return err
@@ -115,6 +136,10 @@ func (s *stageSearch) searchParts() error {
 		}
 	}
 	return nil
+}
+
+func (s *stageSearch) isOfPart(a fs.Ancestor) bool {
+	return slices.ContainsFunc(s.parts, func(part string) bool { return isAbout(&a, part) })
 }
 
 // isAbout reports whether an event has concerned the file at a path, or a proper part of the folder.
@@ -128,10 +153,10 @@ func isAbout(a *fs.Ancestor, p string) bool {
 	return Within(a.Path, p) || a.Reach == fs.ReachSome && Within(p, a.Path)
 }
 
-// parts returns the files and folders of the reader's unit, beginning with its head or its folder.
+// partsOfReader returns the files and folders of the reader's unit, beginning with its head or its folder.
 // A folder of results also stands for the folders of the same name from whose files it descends:
 // /converted/d1 is not complete while /parts/d1 is being converted.
-func (s *stageSearch) parts() []string {
+func (s *stageSearch) partsOfReader() []string {
 	w := s.index.triggers.named(s.reader.Trigger)
 	unit := w.ancestorOf(&s.reader)
 	if unit.Reach != fs.ReachUnit {
@@ -150,6 +175,9 @@ func (s *stageSearch) parts() []string {
 
 	for _, a := range s.reader.Descent {
 		folder := a.Path
+		if a.Reach == fs.ReachFile && folder != "" {
+			folder = dirOf(folder)
+		}
 		for len(folder) > 1 && baseOf(folder) != baseOf(unit.Path) {
 			folder = dirOf(folder)
 		}

@@ -63,12 +63,12 @@ type Verdict struct {
 	Upstream []string   // see fs.StageQuery
 
 	Action  action
-	Reason  string       // for a person; a drop without one is not logged
-	Stage   fs.Stage     // of RefuseEvent
-	Skip    fs.Skip      // of DropEvent, if no other event stands for it
-	Wait    wait.Reason  // of ParkEvent and RetryEvent
-	Awaited fs.OpenEvent // of ParkEvent, if it waits for another function
-	Notes   []string     // for the log of its call
+	Reason  string          // for a person; a drop without one is not logged
+	Stage   fs.Stage        // of RefuseEvent
+	Skip    fs.Skip         // of DropEvent, if no other event stands for it
+	Wait    wait.Reason     // of ParkEvent and RetryEvent
+	Awaited sched.StageWait // of ParkEvent, if it waits for another function
+	Notes   []string        // for the log of its call
 
 	// These two are those of fs.Requeue.
 	Overtaken bool
@@ -336,9 +336,11 @@ func (j *Judge) judgeStages(ctx context.Context, v *Verdict, result fs.Ino) (err
 		return nil
 	}
 
-	q := &fs.StageQuery{Readers: []fs.InvocationID{v.Inv.ID}, Upstream: v.Upstream, Result: result, Except: v.Past.Except}
-	if v.Awaited, err = j.Meta.Awaited(ctx, q); v.Awaited.ID != 0 {
-		v.Action, v.Wait = ParkEvent, wait.ForStage(&v.Awaited)
+	w := &v.Awaited
+	w.Waiter = v.Inv.Trigger
+	w.Query = fs.StageQuery{Readers: []fs.InvocationID{v.Inv.ID}, Upstream: v.Upstream, Result: result, Except: v.Past.Except}
+	if w.OpenEvent, err = j.Meta.Awaited(ctx, &w.Query); w.ID != 0 {
+		v.Action, v.Wait = ParkEvent, wait.ForStage(&w.OpenEvent)
 	}
 	return err
 }

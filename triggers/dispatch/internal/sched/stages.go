@@ -14,15 +14,17 @@ import (
 // whose event it awaits needs the waiter's own result first.
 
 type stageWaits struct {
-	of      map[fs.InvocationID]*stageWait // by waiter
+	of      map[fs.InvocationID]*StageWait // by waiter
 	waiters map[subject]map[fs.InvocationID]bool
 	// stepping has the waiter of each trigger that has last kept its order keys.
 	stepping map[string]fs.InvocationID
-	reviewed fs.InvocationID // see AwaitedEvents
+	reviewed fs.InvocationID // see StageWaits
 }
 
-type stageWait struct {
-	waiter fs.InvocationID
+// A StageWait is the response to a query with one reader.
+type StageWait struct {
+	Waiter string // the trigger of that reader
+	Query  fs.StageQuery
 	fs.OpenEvent
 }
 
@@ -32,28 +34,29 @@ type subject struct{ trigger, path string }
 // Await adds to the wait that Park has entered: it also ends with an event of another function. If
 // the event waits for the invocation itself, Await may add it to Wait.Except instead, and end the
 // wait.
-func (q *Queue) Await(inv *fs.Invocation, e fs.OpenEvent) (waits bool) {
+func (q *Queue) Await(inv *fs.Invocation, awaited StageWait) (waits bool) {
+	e := awaited.OpenEvent
 	if chain := q.chainFrom(&e, inv); len(chain) > 0 && chain[len(chain)-1] == nil {
-		at := slices.IndexFunc(chain, func(w *stageWait) bool { return w != nil && w.ByResult })
+		at := slices.IndexFunc(chain, func(w *StageWait) bool { return w != nil && w.ByResult })
 		if e.ByResult || at < 0 {
 			w := q.lane(inv.Trigger).waits[inv.ID]
 			w.Except = append(slices.Clip(w.Except), e.ID)
 			q.stopAwaiting(inv.ID)
 			return false
 		}
-		q.Wake([]fs.InvocationID{chain[at].waiter}) // it will find the circle itself
+		q.Wake(chain[at].Query.Readers) // it will find the circle itself
 	}
 
 	s := &q.stages
 	if s.of == nil {
-		s.of, s.waiters = make(map[fs.InvocationID]*stageWait), make(map[subject]map[fs.InvocationID]bool)
+		s.of, s.waiters = make(map[fs.InvocationID]*StageWait), make(map[subject]map[fs.InvocationID]bool)
 		s.stepping = make(map[string]fs.InvocationID)
 	}
 	key := subject{e.Trigger, e.Path}
 	if s.waiters[key] == nil {
 		s.waiters[key] = make(map[fs.InvocationID]bool)
 	}
-	s.of[inv.ID], s.waiters[key][inv.ID] = &stageWait{inv.ID, e}, true
+	s.of[inv.ID], s.waiters[key][inv.ID] = &awaited, true
 	if inv.Event.Step > 0 {
 		s.stepping[inv.Trigger] = inv.ID
 	}
@@ -62,7 +65,7 @@ func (q *Queue) Await(inv *fs.Invocation, e fs.OpenEvent) (waits bool) {
 
 // chainFrom returns the waits that lead on from an event. The last is nil if they lead to inv,
 // which may be nil itself.
-func (q *Queue) chainFrom(e *fs.OpenEvent, inv *fs.Invocation) (chain []*stageWait) {
+func (q *Queue) chainFrom(e *fs.OpenEvent, inv *fs.Invocation) (chain []*StageWait) {
 	for e.State == fs.FileWaiting {
 		w := q.stages.of[e.ID]
 		mayBeBehindStep := w == nil && q.rules[e.Trigger].Order > fs.OrderNone
@@ -95,31 +98,23 @@ func (q *Queue) stopAwaiting(id fs.InvocationID) {
 	}
 }
 
-// WakeWaitersOf ends the waits for the events of a trigger at a path. It reports whether there were
-// any.
-func (q *Queue) WakeWaitersOf(trigger, path string) bool {
-	waiters := q.stages.waiters[subject{trigger, path}]
-	if len(waiters) == 0 {
-		return false
+// WakeWaitersOf ends the waits for the events of a trigger at a path.
+func (q *Queue) WakeWaitersOf(trigger, path string) {
+	if waiters := q.stages.waiters[subject{trigger, path}]; len(waiters) > 0 {
+		q.Wake(slices.Sorted(maps.Keys(waiters)))
 	}
-	q.Wake(slices.Sorted(maps.Keys(waiters)))
-	return true
 }
 
-// AwaitedEvents returns up to limit of the events that are awaited. Further calls return the others
-// in turn. The caller must check them, since the queue does not learn of all that ends an event.
-func (q *Queue) AwaitedEvents(limit int) []fs.OpenEvent {
-	byID := make(map[fs.InvocationID]fs.OpenEvent)
-	for _, w := range q.stages.of {
-		byID[w.ID] = w.OpenEvent
-	}
-	ids := slices.Sorted(maps.Keys(byID))
+// StageWaits returns up to limit of the waits. Further calls return the others in turn. The caller
+// must check them, since the queue does not learn of all that ends such a wait.
+func (q *Queue) StageWaits(limit int) []StageWait {
+	ids := slices.Sorted(maps.Keys(q.stages.of))
 	first, _ := slices.BinarySearch(ids, q.stages.reviewed+1)
 
-	list := make([]fs.OpenEvent, min(limit, len(ids)))
+	list := make([]StageWait, min(limit, len(ids)))
 	for i := range list {
-		list[i] = byID[ids[(first+i)%len(ids)]]
-		q.stages.reviewed = list[i].ID
+		q.stages.reviewed = ids[(first+i)%len(ids)]
+		list[i] = *q.stages.of[q.stages.reviewed]
 	}
 	return list
 }

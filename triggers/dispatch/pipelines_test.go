@@ -1,0 +1,232 @@
+package dispatch
+
+import (
+	"errors"
+	"path"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
+	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/worker"
+)
+
+// handlers plays each function with the handler of its name.
+type handlers map[string]func(*wake.Context, wake.Event) error
+
+func (h handlers) play(s *scene) worker.Outcome { return each(h[s.trigger])(s) }
+
+// convertTo copies a part from /FOLDER/D/NAME to the same place in another folder.
+func convertTo(folder string) func(*wake.Context, wake.Event) error {
+	return func(c *wake.Context, e wake.Event) error {
+		text, err := c.ReadText(e.Path)
+		switch {
+		case err != nil:
+			return err
+		case text == "bad":
+			return errors.New("it is bad")
+		case text == "wrong":
+			return c.Reject(e, "it is wrong")
+		}
+		_, rest, _ := strings.Cut(e.Path[1:], "/")
+		return c.WriteFileFrom(path.Join(folder, rest), []byte(text), e.Path)
+	}
+}
+
+// sumOf collects the files that a glob finds. D in it stands for the name of the marker's folder.
+func sumOf(glob string) func(*wake.Context, wake.Event) error {
+	return func(c *wake.Context, e wake.Event) error {
+		results, err := c.Glob(strings.ReplaceAll(glob, "D", path.Base(path.Dir(e.Path))))
+		if err != nil {
+			return err
+		}
+		return collect(c, results...)
+	}
+}
+
+func (s *stage) deployWith(name string, directives ...string) {
+	s.deploy(name, "//wake:"+strings.Join(directives, "\n//wake:")+"\n"+handle)
+}
+
+func (s *stage) send(delivery string, parts ...string) {
+	for i, content := range parts {
+		s.Write(path.Join("/parts", delivery, string(rune('a'+i))+".p"), content)
+	}
+	s.Write(path.Join("/parts", delivery, "done"), "sent")
+}
+
+func (s *stage) wantBlamed(function, text string) {
+	s.T.Helper()
+	if got := s.waitFor(function, wait.FailedStage); got.Cause == "" && text != "" || got.Cause != "" && got.Text() != text {
+		s.T.Errorf("%s reports %+v, and not %q", function, got, text)
+	}
+}
+
+func onPipeline(t *testing.T, more handlers, test func(t *testing.T, s *stage)) {
+	all := handlers{"convert": convertTo("/out"), "sum": sumOf("/out/D/*")}
+	for name, handler := range more {
+		all[name] = handler
+	}
+	onStage(t, all.play, func(t *testing.T, s *stage) {
+		s.Do(&fs.SetHistory{Mode: fs.HistoryOn, MinAge: int64(time.Hour)})
+		s.deployWith("convert", "on ready /parts/**/*.p", "attempts 1", "concurrency 1")
+		s.deployWith("sum", "on ready /parts/*/done", "needs .")
+		test(t, s)
+	})
+}
+
+func TestWaitForFailedPartEnds(t *testing.T) {
+	const part = "/parts/d1/b.p"
+	for name, tt := range map[string]struct {
+		content string
+		act     func(s *stage)
+		want    string
+	}{
+		"a failed part is corrected":   {"bad", func(s *stage) { s.Write(part, "2") }, "12"},
+		"a failed part is deleted":     {"bad", func(s *stage) { s.remove(part) }, "1"},
+		"a dead letter is dropped":     {"bad", func(s *stage) { s.Do(&fs.Requeue{IDs: []fs.InvocationID{2}, Drop: true}) }, "1"},
+		"a rejected part is corrected": {"wrong", func(s *stage) { s.Write(part, "2") }, "12"},
+		"a rejected part is deleted":   {"wrong", func(s *stage) { s.remove(part) }, "1"},
+		"a rejection is dismissed":     {"wrong", func(s *stage) { s.Do(&fs.SetTrigger{Name: "convert", Dismiss: true, File: part}) }, "1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onPipeline(t, nil, func(t *testing.T, s *stage) {
+				s.send("d1", "1", tt.content)
+				s.send("d2", "3")
+				s.wantCollected("3") // the other delivery goes on
+
+				s.newLeader()
+				s.wantCollected("3")
+				blame := map[string]string{"bad": "failed on", "wrong": "rejected"}[tt.content]
+				s.wantBlamed("sum", `it waits for convert, which has `+blame+` "`+part+`"`)
+				s.wantStats("sum", 1, 0, 0, 1)
+
+				tt.act(s)
+				s.wantCollected("3", tt.want)
+				s.wantBlamed("sum", "")
+			})
+		})
+	}
+}
+
+func TestUnitWaitsOnlyForWorkThatItCouldRead(t *testing.T) {
+	fails := func(*wake.Context, wake.Event) error { return errors.New("the partner is gone") }
+	for writes, waits := range map[string]bool{"/state/other": false, "/elsewhere": false, "/out/d9": true, "/parts": true} {
+		t.Run(writes, func(t *testing.T) {
+			onPipeline(t, handlers{"other": fails}, func(t *testing.T, s *stage) {
+				s.deployWith("sum", "on ready /parts/*/done", "needs .", "allow read /parts /out", "allow write /all")
+				s.deployWith("other", "on ready /parts/*/*.p", "attempts 1", "allow read /parts", "allow write "+writes)
+				s.send("d1", "1", "2")
+				if waits {
+					s.wantCollected()
+				} else {
+					s.wantCollected("12")
+				}
+			})
+		})
+	}
+}
+
+func TestNestedUnitsEndFromTheInsideOut(t *testing.T) {
+	sample := func(c *wake.Context, e wake.Event) error {
+		name := path.Base(path.Dir(e.Path))
+		text, err := c.ReadText("/out/run/" + name + "/a.p")
+		return errors.Join(err, c.WriteFile("/samples/"+name, []byte(text)))
+	}
+	onPipeline(t, handlers{"sample": sample, "sum": sumOf("/samples/*"), "twin": sumOf("/samples/*")}, func(t *testing.T, s *stage) {
+		s.deployWith("sample", "on ready /parts/*/*/done", "needs .", "concurrency 1")
+		s.deployWith("twin", "on ready /parts/*/done", "needs .")
+		s.send("run/s1", "1")
+		s.send("run/s2", "2")
+		s.send("run")
+		s.wantCollected("12", "12")
+	})
+}
+
+// The summary is about to be replaced, but only after the part that reads it.
+func TestPartMayReadTheEarlierSummary(t *testing.T) {
+	convert := func(c *wake.Context, e wake.Event) error {
+		_, _ = c.ReadFile("/summary") // the first delivery has none
+		return convertTo("/out")(c, e)
+	}
+	sum := func(c *wake.Context, e wake.Event) error {
+		return errors.Join(sumOf("/out/D/*")(c, e), c.WriteFile("/summary", nil))
+	}
+	onPipeline(t, handlers{"convert": convert, "sum": sum}, func(t *testing.T, s *stage) {
+		s.send("d1", "1", "2")
+		s.wantCollected("12")
+
+		for _, first := range []string{"convert", "sum"} {
+			for _, name := range []string{"convert", "sum"} {
+				s.Do(&fs.SetTrigger{Name: name, Disabled: true})
+			}
+			must(t, s.d.Refresh(t.Context()))
+			s.Write("/parts/d1/done", "again")
+			s.Write("/parts/d1/b.p", first) // after the marker, so its event is the later one
+
+			for _, name := range []string{first, "convert", "sum"} {
+				s.Do(&fs.SetTrigger{Name: name})
+				time.Sleep(10 * time.Second)
+			}
+		}
+		s.wantCollected("12", "1convert", "1sum")
+	})
+}
+
+func TestReportIsDelayedByOneCall(t *testing.T) {
+	onPipeline(t, handlers{"report": sumOf("/out/d1/*")}, func(t *testing.T, s *stage) {
+		s.deployWith("report", "on ready /ask/*")
+		s.Write("/parts/d1/a.p", "old")
+		s.wantCollected()
+
+		s.Write("/parts/d1/slow.txt", "")
+		s.Write("/parts/d0/a.p", "ahead in the queue")
+		s.Write("/parts/d1/a.p", "new")
+		s.Write("/ask/now", "?")
+		for range 10 { // the source has an open event at almost any time
+			time.Sleep(1500 * time.Millisecond)
+			s.Write("/parts/d1/a.p", "new")
+		}
+		s.wantStats("report", 1, 0, 0, 0)
+		s.wantCollected("new")
+	})
+}
+
+func TestResultsOfBatchDescendFromTheirSources(t *testing.T) {
+	polish := func(c *wake.Context, e wake.Event) error {
+		if path.Base(path.Dir(e.Path)) == "d1" {
+			return errors.New("it is bad")
+		}
+		return convertTo("/final")(c, e)
+	}
+	onPipeline(t, handlers{"polish": polish, "sum": sumOf("/final/D/*")}, func(t *testing.T, s *stage) {
+		s.deployWith("convert", "on ready /parts/*/*.p", "batch 2 5s")
+		s.deployWith("polish", "on ready /out/*/*.p", "attempts 1")
+		s.send("d1", "1")
+		s.send("d2", "2")
+		s.wantCollected("2")
+		s.wantBlamed("sum", `it waits for polish, which has failed on "/out/d1/a.p"`)
+	})
+}
+
+func TestPassOfFormerLeaderGoesOn(t *testing.T) {
+	onStage(t, takesASecond, func(t *testing.T, s *stage) {
+		s.oldFiles("/f", 3)
+		s.deploy("f", "//wake:on ready /f/**\n"+handle)
+		time.Sleep(time.Minute)
+
+		present := s.d
+		s.mu.Lock()
+		s.d = NewDispatcher(present.o) // it does not run
+		s.mu.Unlock()
+		must(t, s.d.Refresh(t.Context()))
+		s.runOver("f", "/f/**")
+
+		time.Sleep(time.Minute)
+		if left, err := present.Passes(t.Context(), "f"); len(left) > 0 || err != nil {
+			t.Errorf("the pass has not ended: %+v, %v", left, err)
+		}
+	})
+}
