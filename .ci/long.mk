@@ -2,8 +2,8 @@
 
 # The gate has fixed seeds. The long targets take a new one, unless WAKEFS_SEED is set.
 LONG := appends campaign compiled databases fuzz-scripts images jobs kernels kubernetes ledger libraries limits \
-  model mounts other-server posix race-all samples schedules seeds small soak soak-cluster stress survive systemd \
-  test-machines test-release upgrade whole-files wide
+  model mounts other-server pipelines posix race-all samples schedules seeds small soak soak-cluster stress survive \
+  systemd test-machines test-release upgrade whole-files wide
 SEED := $(or $(WAKEFS_SEED),$(shell echo $$((1 + RANDOM * 32768 + RANDOM))))
 $(LONG): export WAKEFS_SEED := $(SEED)
 $(LONG): seed
@@ -171,6 +171,10 @@ ledger: ## only the ledger of jobs, amid renames, links, overwrites and failover
 .PHONY: appends
 appends: ## calls that append to one file while leaders are isolated, in virtual time: 200 seeds (WAKEFS_SEEDS), from WAKEFS_SEED on
 	WAKEFS_SEEDS=$${WAKEFS_SEEDS:-200} $(GO) test -timeout 2h $(SIM) -run '^TestAppendsThroughFailovers$$'
+
+.PHONY: pipelines
+pipelines: ## deliveries that pass through several functions, amid bad parts and failovers, in virtual time: 1,000 seeds (WAKEFS_SEEDS), from WAKEFS_SEED on
+	WAKEFS_SEEDS=$${WAKEFS_SEEDS:-1000} $(GO) test -timeout 2h $(SIM) -run '^TestPipelines$$'
 
 .PHONY: whole-files
 whole-files: ## functions without guards amid writers, saves and failovers, in virtual time: 1,000 seeds (WAKEFS_SEEDS), from WAKEFS_SEED on
