@@ -142,7 +142,7 @@ func (b *bench) allSteps() []step {
 		step{idleCostName, b.idleCost}, step{workCostName, b.workCost},
 		step{untarCostName, b.untarCost}, step{leaderCostName, b.leaderCost},
 		step{latencyName, b.latency}, step{invocationsName, b.invocations}, step{drainName, b.drain},
-		step{undoName, b.undo}, step{deployName, b.deploys}, step{applyName, b.apply},
+		step{pipelineName, b.pipeline}, step{undoName, b.undo}, step{deployName, b.deploys}, step{applyName, b.apply},
 		step{programsName, b.programs}, step{imagesName, b.images}, step{mainJobName, b.mainJob},
 		step{s3Name, b.s3}, step{s3MountName, b.s3Mount},
 		step{workerName, b.workers}, step{foregroundName, b.foreground}, step{millionName, b.million},

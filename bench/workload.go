@@ -28,6 +28,7 @@ type sizes struct {
 	deploys       int           // versions saved in a round, and few functions
 	backlog       int           // events that wait beside the foreground's work
 	passed        int           // files of a nightly job
+	parts         int           // of a delivery
 	hostile       int           // files for hostile handlers
 	foreground    time.Duration // of a measurement of it
 	million       int           // events that wait
@@ -46,7 +47,7 @@ type sizes struct {
 var (
 	fullSizes = sizes{stream: 1 << 30, randomFile: 256 << 20, randomOps: 5000, smallFiles: 4000, syncedFiles: 1000,
 		walInserts: 3000, deleteInserts: 500, latencyEvents: 300, invocations: 5000, drained: 20000, deploys: 20,
-		passed:  20_000,
+		passed: 20_000, parts: 10_000,
 		backlog: 100_000, hostile: 300, foreground: 10 * time.Second, million: 1_000_000, many: 1_000_000, looks: 5000,
 		smallDisk: 512 << 20, capacities: 10, jobDivisor: 1, jobTimeout: 10 * time.Minute,
 		video: 30 * time.Second, settle: 3 * time.Second,
@@ -56,7 +57,7 @@ var (
 			rows: 50_000, scans: 10, large: 256 << 20}}
 	quickSizes = sizes{stream: 64 << 20, randomFile: 16 << 20, randomOps: 500, smallFiles: 400, syncedFiles: 100,
 		treeEntries: 800, walInserts: 200, deleteInserts: 50, latencyEvents: 30, invocations: 300, drained: 1000, deploys: 5,
-		passed:  2000,
+		passed: 2000, parts: 500,
 		backlog: 10_000, hostile: 100, foreground: time.Second, million: 20_000, many: 2 * growthTree, looks: 500,
 		smallDisk: 96 << 20, capacities: 1, jobDivisor: 50, jobTimeout: time.Minute,
 		video: time.Second, settle: 300 * time.Millisecond,
