@@ -168,6 +168,13 @@ func TestFunctionsDocConsole(t *testing.T) {
 	n.stop()
 }
 
+// TestPipelinesGuide pastes the commands of PIPELINES.md.
+func TestPipelinesGuide(t *testing.T) {
+	n := startNode(t)
+	followGuide(t, "PIPELINES.md", n.dir, n.shell(), nil)
+	n.stop()
+}
+
 // TestInstallingGuide pastes the commands of INSTALLING-FUNCTIONS.md. Its repository is a local
 // one, with two versions of sign.go from FUNCTIONS.md.
 func TestInstallingGuide(t *testing.T) {
