@@ -82,6 +82,7 @@ type txTree interface {
 type undoneCalls interface {
 	undoesCallOf(trigger string) bool
 	redoesCallOf(trigger string) bool
+	undoneVersion() string
 	noteEvent(trigger string)
 }
 

@@ -848,7 +848,8 @@ func xattrs(r kv.Reader, n *inode) (list []xattr, err error) {
 // A rootCall is the call at the beginning of a series of undos, each of which takes back the last.
 type rootCall struct {
 	trigger string // empty if there is none, or its record has expired
-	depth   int    // the undos before this one
+	version string
+	depth   int // the undos before this one
 }
 
 func (c *rootCall) find(t *txn, h *Hold) (err error) {
@@ -859,9 +860,13 @@ func (c *rootCall) find(t *txn, h *Hold) (err error) {
 		}
 		h = &earlier
 	}
+	c.version = h.Version
 	c.trigger, err = t.callerOf(h)
 	return err
 }
+
+// undoneVersion returns the version whose call the Tx undoes or redoes.
+func (u *txUndo) undoneVersion() string { return u.root.version }
 
 // redoesCallOf reports whether the Tx puts one of the trigger's calls into effect again.
 func (u *txUndo) redoesCallOf(trigger string) bool {
