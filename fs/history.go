@@ -137,7 +137,7 @@ const UndoContinues = 1
 //
 // Errors: KindNotFound (no such record), KindConflict (a file or name has changed since; nothing
 // was done), KindQuota. Events: those of the opposite operations, but none for the function that is
-// undone.
+// undone. The files of a call's arrivals become missing, and its unfinished invocations are dropped.
 type Undo struct {
 	Record TxNum
 	Force  bool // also take back the files whose content or attributes have changed since
@@ -154,7 +154,7 @@ type Undo struct {
 	// With Again, Replay says that the events must keep their order among those of such calls.
 	// Otherwise they are jobs, and yield to new files.
 	Replay bool
-	// Skip lists invocations of such a call whose dead letters Again only drops.
+	// Skip lists invocations whose events Again does not queue. It drops their dead letters.
 	Skip []InvocationID
 
 	// Piece, if not 0, takes back only about that many of the record's files and names, with an undo

@@ -39,7 +39,6 @@ const (
 	CauseSchedule StateCause = "schedule" // waiting: for the function's next scheduled pass
 
 	CauseDropped StateCause = "dropped" // skipped: a person has dropped its event
-	CauseUndone  StateCause = "undone"  // skipped: a person has taken its call back
 	CauseOwn     StateCause = "own"     // skipped: the function has written it
 	CauseHidden  StateCause = "hidden"  // skipped: the function's owner cannot find it
 	CauseMoved   StateCause = "moved"   // skipped: it left the rules before its call
@@ -47,6 +46,7 @@ const (
 
 	CauseDismissed StateCause = "dismissed" // skipped: a person has ended its alarm
 
+	CauseUndone     StateCause = "undone"     // missing, or outside the rules skipped: its call is undone
 	CauseChanged    StateCause = "changed"    // missing or unknown: since its last call
 	CauseUnfinished StateCause = "unfinished" // missing: its writer has broken off
 	CauseTaken      StateCause = "taken"      // missing: another function took it before its call
@@ -83,7 +83,8 @@ type Outcome struct {
 	WroteNothing bool
 	// SentTo is the path from which the call has moved a rejected file out of the rules, or "".
 	SentTo string
-	// Superseded says that a later file has since been sent to that path.
+	// Superseded says that a later file has since been sent to that path, or to the one from which
+	// an undone call had taken the file.
 	Superseded bool
 
 	// Stray is the note that makes the file missing or dismissed, or nil. For a marker, it is that

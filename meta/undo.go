@@ -22,6 +22,7 @@ type (
 	UndoReplay   = undo.Replay
 	UndoProgress = undo.Progress
 	UndoOutcome  = undo.Outcome
+	UndoRerun    = undo.Rerun
 	PathChange   = undo.Change
 	FileVersion  = undo.Version
 	RecordedCall = undo.Call
@@ -79,11 +80,11 @@ type undoTarget struct {
 	stage  *undo.Stage
 }
 
-func (t undoTarget) Propose(op *fs.Undo) (fs.OpResult, error) {
+func (t undoTarget) Propose(op fs.Op, pre ...fs.Pre) (fs.OpResult, error) {
 	if t.n.Losses() != t.losses { // older records must not be undone before the lost ones
 		return fs.OpResult{}, raftlog.ErrLeaderChanged
 	}
-	return t.n.proposeOne(t.ctx, op, fs.Accepted)
+	return t.n.proposeOne(t.ctx, op, fs.Accepted, pre...)
 }
 
 func (t undoTarget) Read(f func(kv.Reader) error) error { return t.n.scanState(t.ctx, f) }
@@ -103,8 +104,8 @@ var errNoHistory = fs.Errorf("undo", fs.KindUnsupported, "",
 	"this file system keeps no history; start it with `wakefs history on`")
 
 // proposeOne proposes an operation as a Tx of the node itself.
-func (n *Node) proposeOne(ctx context.Context, op fs.Op, wait fs.Wait) (fs.OpResult, error) {
-	res, err := n.propose(ctx, nil, &fs.Tx{Ops: []fs.Op{op}}, wait)
+func (n *Node) proposeOne(ctx context.Context, op fs.Op, wait fs.Wait, pre ...fs.Pre) (fs.OpResult, error) {
+	res, err := n.propose(ctx, nil, &fs.Tx{Pre: pre, Ops: []fs.Op{op}}, wait)
 	if err != nil {
 		return fs.OpResult{}, err
 	}

@@ -382,12 +382,12 @@ func (c *campaign) checkStates() {
 	}
 }
 
-// checkUndoneStates checks that no file which the undo has brought back counts as done or missing.
+// checkUndoneStates checks that each file which the undo has brought back counts as missing.
 func (c *campaign) checkUndoneStates() {
 	for _, kind := range c.kinds {
 		states := c.n.statesOf(kind)
 		for name := range c.sure[kind] {
-			if path := "/in/" + kind + "/" + name; states[path] != fs.FileSkipped {
+			if path := "/in/" + kind + "/" + name; states[path] != fs.FileMissing {
 				c.n.t.Errorf("after the undo, %s is listed as %q", path, states[path])
 			}
 		}

@@ -52,12 +52,14 @@ type outcome struct {
 	aside  pathHash // the folder outside the rules in which a function has left the file, or 0
 	sentTo string   // the path from which its call has moved the file there
 
-	// Release 0.10.0 did not store this. It is only for the entry of a loss (outcome_lost.go).
-	overwritten fs.Version
+	// Release 0.10.0 did not store the rest.
+
+	overwritten fs.Version // only for the entry of a loss (outcome_lost.go)
+	seen        fs.TxNum   // only for a unit: the last Tx that its call has seen (unit_unseen.go)
 }
 
 // marks are further facts about an outcome. The values are stored.
-type marks uint8
+type marks uint16
 
 const (
 	markDismissed    marks = 1 << iota // by a person
@@ -68,6 +70,8 @@ const (
 	markAddsUp                         // see fs.Ack.AddsUp
 	markCertain                        // see fs.Ack.Certain
 	markSkippedAgain                   // a later arrival of the same content got no call
+	markIdle                           // the call has neither changed a file nor used the network
+	markPart                           // this earlier version was a part of a unit, and not its head
 )
 
 // A pathHash tells one name or folder from the few others that a file has had. It is never 0.
@@ -134,14 +138,14 @@ func (o *outcome) append(b []byte) []byte {
 		b = fs.AppendBool(b, o.undone)
 		b = fs.AppendUint(b, o.link)
 		b = fs.AppendUint(b, o.marks)
-		if o.aside == 0 && o.overwritten == 0 {
+		if o.aside == 0 && o.overwritten == 0 && o.seen == 0 {
 			return b
 		}
 		b = fs.AppendBytes(fs.AppendUint(b, o.aside), o.sentTo)
-		if o.overwritten == 0 {
+		if o.overwritten == 0 && o.seen == 0 {
 			return b
 		}
-		return fs.AppendUint(b, o.overwritten)
+		return fs.AppendUint(fs.AppendUint(b, o.overwritten), o.seen)
 	})
 }
 
@@ -151,7 +155,7 @@ func (o *outcome) decode(d *fs.Decoder) {
 		ledger: ledgerID(r.Uint()), call: fs.InvocationID(r.Uint()), covers: fs.Version(r.Uint()), time: r.Int(),
 		version: r.String(), verdict: verdict(r.Uint()), reason: r.String(), undone: r.Bool(),
 		link: pathHash(r.Uint()), marks: marks(r.Uint()), aside: pathHash(r.Uint()), sentTo: r.String(),
-		overwritten: fs.Version(r.Uint()),
+		overwritten: fs.Version(r.Uint()), seen: fs.TxNum(r.Uint()),
 	}
 	join(d, &r)
 }
@@ -206,6 +210,9 @@ func (o *outcome) coversContent(n *inode) bool {
 	}
 	return n.IsDir() || n.DataVersion <= o.covers
 }
+
+// isUndone reports whether an undo has left the file without its results. o may be nil.
+func (o *outcome) isUndone() bool { return o != nil && (o.undone || o.verdict == verdictUndone) }
 
 // isMovedByItsCall reports whether the function itself has left the file outside its rules.
 func (o *outcome) isMovedByItsCall() bool { return o != nil && o.aside != 0 && o.marks&markTaken == 0 }
@@ -290,7 +297,11 @@ func (q *txQueue) amend(trigger string, n *inode, p string, change func(*outcome
 // putBeside stores an entry of a side ledger, in place of the one with the same link.
 func (q *txQueue) putBeside(n *inode, o outcome) error {
 	list, err := getOutcomes(q.v, n.Ino)
-	list = slices.DeleteFunc(list, func(x outcome) bool { return x.ledger == o.ledger && x.link == o.link })
+	isReplaced := func(x outcome) bool { return x.ledger == o.ledger && x.link == o.link }
+	if at := slices.IndexFunc(list, isReplaced); at >= 0 && list[at].covers < o.covers {
+		list = list.withEarlierPart(list[at])
+	}
+	list = slices.DeleteFunc(list, isReplaced)
 	if err == nil && len(list) >= pruneFrom {
 		list, err = q.prune(list, n)
 	}
@@ -345,7 +356,9 @@ func (o *outcome) update(next *outcome) {
 	case next.verdict == verdictOwn: // a function's change to its input does not hide its verdict
 		o.time = next.time
 	case next.verdict == verdictUndone:
-		o.undone = true // the rest is valid again after a redo
+		if !o.undone {
+			o.undone, o.version = true, next.version // the rest is valid again after a redo
+		}
 	default:
 		*o = *next
 	}
@@ -360,7 +373,7 @@ func (q *txQueue) repeated(s *stats, e *fs.Event, n *inode) (*outcome, error) {
 	}
 
 	last, err := q.outcomeAt(s, n, e.Path)
-	if last.coversContent(n) {
+	if last.coversContent(n) && !last.isUndone() {
 		return last, nil
 	}
 	return nil, err

@@ -107,6 +107,9 @@ func (t *txn) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
 	if err != nil {
 		return err
 	}
+	if _, isFirstStep := t.call.inputs[inv.ID]; input == nil && !isFirstStep {
+		return orElse(q.countRejection(s, e, nil, reason != ""), t.recordReaped(op, inv, reason))
+	}
 	n, now, err := t.successorOf(inv, input, reason != "")
 	if err != nil {
 		return err
@@ -148,6 +151,25 @@ func (t *txn) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
 	return orElse(err, t.noteCalled(inv, input, n, now, o))
 }
 
+// recordReaped records the end of an arrival whose inode was freed between its steps.
+func (t *txn) recordReaped(op *fs.Ack, inv *fs.Invocation, reason string) error {
+	e := &inv.Event
+	n := &inode{Attr: fs.Attr{Ino: e.Ino, Mode: e.Mode, Version: e.Version, DataVersion: e.Version}}
+	mayReturn, err := hasImages(t.v, n.Ino)
+	if err != nil || n.Ino == 0 || t.replay {
+		return err
+	}
+
+	o := t.outcomeOfCall(op, inv, n, reason)
+	if mayReturn && reason == "" {
+		err = t.recordOnce(inv, n, &o)
+	}
+	if mayReturn && err == nil {
+		err = t.queue.record(inv.Trigger, n, "", o)
+	}
+	return orElse(err, t.noteCalled(inv, n, n, "", o))
+}
+
 func (t *txn) outcomeOfCall(op *fs.Ack, inv *fs.Invocation, n *inode, reason string) outcome {
 	o := outcome{call: inv.ID, covers: t.coveredBy(&inv.Event, n), version: briefVersion(op.Version)}
 	if reason != "" {
@@ -162,6 +184,12 @@ func (t *txn) outcomeOfCall(op *fs.Ack, inv *fs.Invocation, n *inode, reason str
 	}
 	if op.Step == 0 && t.wroteNothing() {
 		o.marks |= markWroteNothing
+	}
+	if o.marks&markWroteNothing != 0 && !inv.AddedUp {
+		o.marks |= markIdle
+	}
+	if w := t.m.triggers.named(inv.Trigger); n.IsDir() || (w != nil && w.hasParts()) {
+		o.seen = t.lastSeenByCall()
 	}
 	return o
 }

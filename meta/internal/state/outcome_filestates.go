@@ -15,7 +15,8 @@ import (
 //	waiting                  an arrival is queued, or the expansion of a folder above it
 //	failed                   it has a dead letter, and no later call has handled its content
 //	rejected                 a function has left it outside the rules as such, and it is still there
-//	missing                  a file has come after the call for its marker
+//	missing                  its call has been undone, and a rule selects it
+//	missing                  a file has come after the call for its marker, or for its quiet folder
 //	unknown                  a part of its unit may have changed under other rules
 //	skipped                  it was rejected, and a person has dismissed it or taken it out of the rules
 //	done, rejected, skipped  a record covers its content
@@ -205,6 +206,12 @@ func (j *judge) recordOf(f *audited, c *candidate) (last *outcome, err error) {
 	if last != nil && last.verdict == verdictOpen {
 		return nil, err
 	}
+	if last.isUndone() && c.n.hasLinks() { // a later call under another name may stand for this one
+		if other := f.sparingRecord(c.outcomes, f.id, c.n, &arrival{path: c.path, isMoved: true}); other != nil {
+			last = new(*other)
+			last.marks |= markSkippedAgain
+		}
+	}
 	return last, err
 }
 
@@ -230,9 +237,11 @@ func (j *judge) outcomeOf(f *audited, in *place, c *candidate) (fs.Outcome, erro
 		o.State, o.Cause = fs.FileWaiting, fs.CauseFolder
 	case letter != nil && !(covered && last.call > letter.ID):
 		describeLetter(letter, &o)
+	case covered && selected && last.isUndone() && last.marks&markDismissed == 0:
+		o.State, o.Cause, o.Superseded = fs.FileMissing, fs.CauseUndone, last.marks&markSuperseded != 0
 	case covered && selected:
 		last.describe(&o)
-		err = j.judgeParts(f, c, &o)
+		err = j.judgeParts(f, c, last, &o)
 	case covered:
 		last.describeOutside(&o, isAside)
 	case selected && in.moved != nil:
@@ -346,7 +355,7 @@ func (j *judge) judgeStray(f *audited, o *fs.Outcome) error {
 }
 
 // judgeParts corrects the state of a head if no call has seen another part of its unit.
-func (j *judge) judgeParts(f *audited, c *candidate, o *fs.Outcome) error {
+func (j *judge) judgeParts(f *audited, c *candidate, last *outcome, o *fs.Outcome) error {
 	if o.State == fs.FileDone && f.needsFolder && f.hasStrays {
 		late, err := lateNotes(j.r, f.name, dirOf(c.path))
 		for i := 0; i < len(late) && err == nil; i++ {
@@ -361,20 +370,17 @@ func (j *judge) judgeParts(f *audited, c *candidate, o *fs.Outcome) error {
 		}
 	}
 
-	if o.Time < f.rulesChanged {
-		return j.doubtUnit(f, c, o)
-	}
-	return nil
+	return j.judgeUnseen(f, c, last, o)
 }
 
 // describe sets the state of a file whose content the outcome covers.
 func (o *outcome) describe(to *fs.Outcome) {
 	to.State = fs.FileSkipped
 	switch {
-	case o.undone || o.verdict == verdictUndone:
-		to.Cause = fs.CauseUndone
 	case o.marks&markDismissed != 0:
 		to.Cause, to.Reason = fs.CauseDismissed, o.reason
+	case o.isUndone():
+		to.Cause = fs.CauseUndone
 	case o.verdict == verdictDone && o.marks&markHalfWritten != 0:
 		to.State, to.Cause = fs.FileDone, fs.CauseHalfWritten
 	case o.verdict == verdictDone && o.marks&markSkippedAgain != 0:
@@ -417,6 +423,9 @@ func (j *judge) judgeUnhandled(f *audited, in *place, c *candidate, last *outcom
 	case p.unfinished:
 		o.State = fs.FileMissing
 		o.Cause = fs.CauseUnfinished
+	case last.isUndone():
+		o.State = fs.FileMissing
+		o.Cause = fs.CauseUndone
 	case last != nil && last.verdict != verdictMissed:
 		o.State = fs.FileMissing
 		o.Cause = fs.CauseChanged
@@ -426,39 +435,8 @@ func (j *judge) judgeUnhandled(f *audited, in *place, c *candidate, last *outcom
 	return nil
 }
 
-// doubtUnit makes a unit unknown if one of its parts seems to have been written after its record.
-// The record covers only the head, and only times can tell, which are too weak a reason for a run.
-func (j *judge) doubtUnit(f *audited, c *candidate, o *fs.Outcome) error {
-	var p parts
-	if c.n.IsDir() {
-		if err := j.examine(f, c.n, c.path, &p); err != nil {
-			return err
-		}
-	}
-	for _, n := range f.needs {
-		mate, err := Resolve(j.r, f.matePath(n, c.path))
-		if kind := fs.KindOf(err); err != nil && kind != fs.KindNotFound && kind != fs.KindNotDir {
-			return err
-		}
-		p.written = max(p.written, writtenAt(&mate))
-	}
-
-	if p.written >= o.Time+int64(time.Second) {
-		o.State = fs.FileUnknown
-		o.Cause = fs.CauseChanged
-		o.Reason = ""
-	}
-	return nil
-}
-
-// writtenAt estimates when a file got its content. Programs set Mtime, and chmod changes Ctime.
-func writtenAt(a *fs.Attr) int64 { return max(a.Btime, min(a.Mtime, a.Ctime)) }
-
 // parts sums up a file, or the files of a quiet folder.
-type parts struct {
-	any, writing, unfinished bool
-	written                  int64 // the latest writtenAt
-}
+type parts struct{ any, writing, unfinished bool }
 
 // examine adds a file, or the files below a folder that would make it arrive, to p.
 func (j *judge) examine(f *audited, n *inode, path string, p *parts) error {
@@ -479,7 +457,6 @@ func (j *judge) examine(f *audited, n *inode, path string, p *parts) error {
 	}
 
 	p.any = true
-	p.written = max(p.written, writtenAt(&n.Attr))
 	writing, err := Writing(j.r, n.Ino)
 	p.writing = p.writing || writing
 	if err != nil || n.Xattrs == 0 {

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -387,41 +386,6 @@ func TestRenamedFolderUnitIsHandledOnce(t *testing.T) {
 			c.send("/in/f/done", "x")
 			c.wantCalls("/in/f" + head)
 		})
-	}
-}
-
-func TestUndoneCallIsRepeatedForARenamedFile(t *testing.T) {
-	rename := func(c *clerk) { c.move("/in/d/a", "/in/b") }
-
-	for name, test := range map[string]struct {
-		converter bool
-		change    func(*clerk)
-		want      string
-	}{
-		"renamed":               {change: rename, want: "/in/b"},
-		"its folder is renamed": {change: func(c *clerk) { c.move("/in/d", "/in/e") }, want: "/in/e/a"},
-		"linked":                {change: func(c *clerk) { c.link("/in/d/a", "/in/b") }, want: "/in/d/a"},
-		"another has its name":  {change: func(c *clerk) { rename(c); c.send("/in/d/a", "tuesday") }, want: "/in/b"},
-		"written again":         {change: func(c *clerk) { rename(c); c.send("/in/b", "tuesday") }},
-		"converted again":       {converter: true, change: rename},
-	} {
-		for _, replay := range []bool{false, true} {
-			t.Run(fmt.Sprint(name, " ", replay), func(t *testing.T) {
-				c := newClerk(t, readyBelowIn(0))
-				c.addsUp = !test.converter
-				c.send("/in/d/a", "monday")
-				_, err := c.apply(c.callTx(&c.waiting()[0], c.newFile(c.resolve("/out"), "row")...))
-				c.must(err)
-				record := c.history().TxNum
-
-				test.change(c)
-				c.work()
-				c.calls = nil
-				c.do(&fs.Undo{Record: record, Replay: replay})
-				c.do(&fs.Undo{Record: record, Replay: replay, Again: true})
-				c.wantCalls(test.want)
-			})
-		}
 	}
 }
 

@@ -23,7 +23,7 @@ func (q *txQueue) recordDrop(why fs.Skip, inv *fs.Invocation, s *stats) error {
 	case 0:
 		return nil
 	case fs.SkipHandled:
-		return q.recordRepetition(inv, s)
+		return orElse(q.recordRepetition(inv, s), q.recordSeenAgain(inv, s))
 	}
 
 	n, err := q.fileOf(e)
@@ -162,7 +162,22 @@ func (ev *txEvents) recordWithheld(w *subscriber, e *event, why verdict) error {
 	if e.typ != fs.EventArrive || !w.matches(fs.EventArrive, e.path) {
 		return nil
 	}
-	return ev.queue.record(w.name, e.n, e.path, outcome{verdict: why, covers: e.n.DataVersion})
+	if why == verdictUndone {
+		return ev.recordRestored(w, e.n, e.path)
+	}
+	if err := ev.queue.record(w.name, e.n, e.path, outcome{verdict: why, covers: e.n.DataVersion}); err != nil {
+		return err
+	}
+	if !ev.undo.redoesCallOf(w.name) {
+		return nil
+	}
+
+	return ev.queue.amend(w.name, e.n, e.path, func(o *outcome) {
+		o.undone = false
+		if o.verdict == verdictUndone {
+			o.verdict = why
+		}
+	})
 }
 
 // recordWithheldPart is like recordWithheld, for the quiet folder of which the file is a part.
@@ -174,6 +189,12 @@ func (ev *txEvents) recordWithheldPart(w *subscriber, e *event, why verdict) err
 
 	n, _, err := ev.find(folder)
 	if err != nil {
+		return err
+	}
+	if why == verdictUndone {
+		return ev.recordRestored(w, n, folder)
+	}
+	if isKnown, err := ev.recordSeenPart(w, e, n, folder); isKnown || err != nil {
 		return err
 	}
 	return ev.queue.record(w.name, n, folder, outcome{verdict: why})
@@ -217,8 +238,10 @@ func (t *txn) dismissFile(w *subscriber, s *stats, p string) error {
 	}
 	return t.queue.amend(w.name, n, p, func(o *outcome) {
 		switch {
-		case o.verdict == verdictRejected && (o.coversContent(n) || !selected):
+		case (o.verdict == verdictRejected || o.isUndone()) && (o.coversContent(n) || !selected):
 			o.marks |= markDismissed
+		case o.coversContent(n) && n.IsDir() && o.seen != 0 && o.marks&markHalfWritten == 0:
+			o.marks, o.seen = o.marks|markDismissed, t.c.History.TxNum // it has an unseen file
 		case o.coversContent(n):
 			o.marks &^= markHalfWritten
 		default:

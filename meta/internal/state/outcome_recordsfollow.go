@@ -23,23 +23,82 @@ func (t *txn) editOutcomes(ino fs.Ino, edit func(*outcome) (changed bool)) error
 	return err
 }
 
-// recordUndone notes at the files of a call whether the call counts as undone.
+// recordUndone notes at the files of a call whether the call counts as undone, which it does from
+// the first piece of its undo. An invocation that has yet to end cannot go on without its earlier
+// steps, so the undo drops it.
 func (t *txn) recordUndone(h *Hold) error {
-	undone := h.UndoneBy != 0
-	for i := range h.Calls {
-		c := &h.Calls[i]
-		err := t.editOutcomes(c.Event.Ino, func(o *outcome) bool {
-			if o.call != c.ID || o.undone == undone {
-				return false
-			}
-			o.undone = undone
-			return true
-		})
-		if err != nil {
-			return err
-		}
+	if len(h.Calls) == 0 || t.replay {
+		return nil
 	}
-	return nil
+	trigger, err := t.callerOf(h)
+	undone := h.UndoneBy != 0 || h.cursor.last != 0
+
+	for i := 0; i < len(h.Calls) && err == nil; i++ {
+		c := &h.Calls[i]
+		if undone && c.continued() {
+			err = t.queue.requeue(&fs.Requeue{IDs: []fs.InvocationID{c.ID}, Drop: true}, new(fs.OpResult))
+		}
+		err = orElse(err, t.markInput(trigger, h.Version, c, undone))
+	}
+	return err
+}
+
+// markInput is recordUndone for the file of one invocation.
+func (t *txn) markInput(trigger, version string, c *Call, undone bool) error {
+	mark := func(o *outcome) (changed bool) {
+		changed, o.undone = o.undone != undone, undone
+		if changed && undone {
+			o.version = briefVersion(version)
+		} else if changed && o.verdict == verdictDone {
+			o.marks &^= markDismissed
+		}
+		return changed
+	}
+	if err := t.editOutcomes(c.Event.Ino, func(o *outcome) bool { return o.call == c.ID && mark(o) }); err != nil {
+		return err
+	}
+
+	n, err := t.queue.fileOf(&c.Event)
+	if err != nil || n == nil || n.Nlink == 0 || c.Event.Type != fs.EventArrive {
+		return err
+	}
+	s, err := t.queue.stat(trigger)
+	if err != nil || s == nil {
+		return err
+	}
+	last, err := t.queue.outcomeAt(s, n, c.Event.Path)
+
+	switch {
+	case err != nil:
+		return err
+	case last == nil || last.verdict == verdictOpen || last.verdict == verdictMissed:
+		if !undone {
+			return nil
+		}
+		next := outcome{verdict: verdictUndone, call: c.ID, covers: n.DataVersion, version: briefVersion(version)}
+		return t.queue.record(trigger, n, c.Event.Path, next)
+	case last.call == c.ID, last.verdict == verdictDropped:
+		return nil
+	case last.call > c.ID && last.marks&markIdle == 0: // an idle call may have relied on this one
+		return nil
+	}
+	return t.queue.amend(trigger, n, c.Event.Path, func(o *outcome) { mark(o) })
+}
+
+// recordRestored records that the undo of one of a function's calls has given a file or a quiet
+// folder a path, which wakes no call. The file keeps a record that covers it.
+func (ev *txEvents) recordRestored(w *subscriber, n *inode, p string) error {
+	s, err := ev.queue.ledgerFor(w.name)
+	if err != nil || s == nil || n == nil {
+		return err
+	}
+	last, err := ev.queue.outcomeAt(s, n, p)
+	if err != nil || last.coversContent(n) || (last == nil && !s.accountsFor(n)) {
+		return err
+	}
+
+	next := outcome{verdict: verdictUndone, covers: n.DataVersion, version: briefVersion(ev.undo.undoneVersion())}
+	return ev.queue.record(w.name, n, p, next)
 }
 
 // purgeReasons deletes the reasons for which a file was rejected, since they may quote it.
@@ -70,20 +129,32 @@ const maxEarlier = 4
 // not be repeated when an undo restores that version.
 func (q *txQueue) keepEarlier(trigger string, list outcomes, n *inode, o outcome) outcomes {
 	w := q.m.named(trigger)
-	if w == nil || w.hasParts() || !n.IsRegular() || !o.isUnrepeatable(w) {
+	if w == nil || !n.IsRegular() || !o.isUnrepeatable(w) {
 		return list
 	}
+	return list.withEarlier(o)
+}
 
-	o.ledger, o.aside, o.sentTo = o.ledger.earlier(), 0, ""
-	if list.count(o.ledger) >= maxEarlier {
-		oldest := slices.IndexFunc(list, func(x outcome) bool { return x.ledger == o.ledger })
-		list = slices.Delete(list, oldest, oldest+1)
+// withEarlierPart is keepEarlier for an entry of a side ledger.
+func (l outcomes) withEarlierPart(o outcome) outcomes {
+	if o.ledger != o.ledger.main().parts() || o.marks&markAddsUp == 0 {
+		return l
 	}
-	return append(list, o)
+	o.marks |= markPart
+	return l.withEarlier(o)
+}
+
+func (l outcomes) withEarlier(o outcome) outcomes {
+	o.ledger, o.aside, o.sentTo = o.ledger.main().earlier(), 0, ""
+	if l.count(o.ledger) >= maxEarlier {
+		oldest := slices.IndexFunc(l, func(x outcome) bool { return x.ledger == o.ledger })
+		l = slices.Delete(l, oldest, oldest+1)
+	}
+	return append(l, o)
 }
 
 // restoreSuccesses gives a file whose overwriting is undone the records of the restored version
-// old, for the functions that handle it once. The undo of a function's own call is recordUndone's.
+// old, for the functions that handle it once, as a head or as another part of a unit.
 func (u *txUndo) restoreSuccesses(n, old *inode) error {
 	if !n.IsRegular() || !n.data || u.replay {
 		return nil
@@ -99,22 +170,25 @@ func (u *txUndo) restoreSuccesses(n, old *inode) error {
 		if err != nil {
 			return err
 		}
-		if s == nil || w.hasParts() || w.name == u.root.trigger {
+		if s == nil || u.redoesCallOf(w.name) {
 			continue
 		}
 
-		at := slices.IndexFunc(list, func(o outcome) bool {
-			return (o.ledger == s.id || o.ledger == s.id.earlier()) && o.isOnce(w, old) && o.covers <= old.Version
-		})
-		if at < 0 {
-			continue
-		}
-		err = u.queue.amend(w.name, n, "/", func(o *outcome) {
-			*o = list[at]
+		for _, o := range list {
+			if o.ledger.main() != s.id || !o.isOnce(w, old) || o.covers > old.Version {
+				continue
+			}
+
 			o.covers = n.DataVersion
-		})
-		if err != nil {
-			return err
+			if o.ledger == s.id.parts() || o.marks&markPart != 0 {
+				o.ledger, o.marks = s.id.parts(), o.marks&^markPart
+				err = u.queue.putBeside(n, o)
+			} else {
+				err = u.queue.amend(w.name, n, "/", func(to *outcome) { *to = o })
+			}
+			if err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -179,7 +179,7 @@ func TestOwnChangesAreNotMissing(t *testing.T) {
 	w.wantStates("f", "/in/a:rejected(bad) /in/a.txt:skipped(own) /in/b:done /in/b.txt:skipped(own)")
 }
 
-func TestUndoneFileIsSkipped(t *testing.T) {
+func TestUndoneFileIsMissing(t *testing.T) {
 	for name, effect := range map[string]func(*world) []fs.Op{
 		"a result":  func(w *world) []fs.Op { return w.newFile(w.resolve("/out"), "r") },
 		"a move":    func(w *world) []fs.Op { return []fs.Op{w.moveOp("/in/a", "/out/a")} },
@@ -194,7 +194,7 @@ func TestUndoneFileIsSkipped(t *testing.T) {
 			w.must(err)
 
 			w.do(&fs.Undo{Record: record.Num})
-			w.wantStates("f", "/in/a:skipped(undone)")
+			w.wantStates("f", "/in/a:missing(undone)")
 
 			w.undoLast()
 			w.wantStates("f", map[string]string{"a result": "/in/a:done", "a move": "/out/a:done"}[name])
@@ -546,7 +546,7 @@ func TestRedoIsTheFunctionsOwnChange(t *testing.T) {
 
 	for range 2 {
 		w.undoLast()
-		w.wantStates("f", "/in/a:skipped(undone)")
+		w.wantStates("f", "/in/a:missing(undone)")
 		w.undoLast()
 		w.wantStates("f", "/in/a:done")
 	}

@@ -325,7 +325,6 @@ func TestUndoLeavesAFileThatALaterCallHandled(t *testing.T) {
 	w.finish("", w.newFile(w.resolve("/out"), "good")...)
 
 	w.do(&fs.Undo{Record: record.Num})
-	w.do(&fs.Undo{Record: record.Num, Again: true})
 	w.wantStates("f", "/in/a:done")
 }
 
@@ -398,9 +397,8 @@ func TestLaterDeliverySupersedesARejectedFile(t *testing.T) {
 		record, err := RecordOfCall(w.v, call)
 		w.must(err)
 		w.do(&fs.Undo{Record: record.Num})
-		w.do(&fs.Undo{Record: record.Num, Again: true})
 	}
-	w.wantStates("f", "/in/a:skipped(undone) /in/dismissed:skipped(undone)")
+	w.wantStates("f", "/in/a:missing(undone) /in/dismissed:skipped(dismissedbad)")
 }
 
 func TestFileThatAnotherFunctionDeletesIsCounted(t *testing.T) {

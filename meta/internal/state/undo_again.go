@@ -21,27 +21,49 @@ func (u *txUndo) keepAsLetters(h *Hold) error {
 		return orElse(err, fs.E("", fs.KindNotFound, "trigger "+trigger, nil))
 	}
 
-	if h.Calls[0].continued() { // it is the only one
-		return nil
-	}
-
 	u.putHold(h, -1)
 	h.Letters, h.Requeued = u.c.NextInvocation, false
 	u.putHold(h, 1)
 
 	for _, c := range h.Calls {
 		letter := fs.Invocation{ID: u.c.NextInvocation, Trigger: trigger, Event: c.Event, Dead: true}
+		u.c.NextInvocation++
+		if isOwed, err := u.isUndoneAlready(s, &c); err != nil {
+			return err
+		} else if isOwed {
+			continue
+		}
+
+		letter.Event.Step = 0
 		u.queue.setFailure(&letter, fs.StageFailed, notReplayed)
 		u.queue.putInvocation(tagLetter, &letter)
-		u.c.NextInvocation++
 		s.Dead++
 	}
 	return nil
 }
 
+// isUndoneAlready reports whether the undo of a later step, or of a later call for the same file,
+// stands for an invocation.
+func (u *txUndo) isUndoneAlready(s *stats, c *Call) (bool, error) {
+	n, err := u.queue.fileOf(&c.Event)
+	if err != nil || u.replay {
+		return false, err
+	}
+	if n != nil && c.Event.Type == fs.EventArrive {
+		last, err := u.queue.outcomeAt(s, n, c.Event.Path)
+		return last.isUndone() && last.call >= c.ID, err
+	}
+
+	lastStep, err := RecordOfCall(u.v, c.ID)
+	if fs.KindOf(err) == fs.KindNotFound {
+		return false, nil
+	}
+	return c.continued() && lastStep.UndoneBy != 0, err
+}
+
 // queueAgain implements fs.Undo.Again.
 func (u *txUndo) queueAgain(h *Hold, op *fs.Undo, r *fs.OpResult) error {
-	if h.UndoneBy == 0 || h.Requeued || len(h.Calls) > 0 && h.Calls[0].continued() && u.revised() {
+	if h.UndoneBy == 0 || h.Requeued {
 		return nil
 	}
 
@@ -50,17 +72,13 @@ func (u *txUndo) queueAgain(h *Hold, op *fs.Undo, r *fs.OpResult) error {
 		return err
 	}
 
-	hasLetters := h.Letters != 0 && u.revised()
 	for i, c := range h.Calls {
-		if c.Event.Path, err = u.pathOfInput(trigger, &c); err != nil {
-			return err
-		}
-
 		var id fs.InvocationID
-		if hasLetters {
-			id, err = u.replaceLetter(h.Letters+fs.InvocationID(i), c.Event.Path, slices.Contains(op.Skip, c.ID))
-		} else {
-			id, err = u.queueUnlessOver(trigger, &c, !op.Replay)
+		skip := slices.Contains(op.Skip, c.ID) && u.revised()
+		if h.Letters != 0 && u.revised() {
+			id, err = u.replaceLetter(h.Letters+fs.InvocationID(i), skip)
+		} else if !skip {
+			id, err = u.queueAnew(trigger, c.Event, !op.Replay)
 		}
 		if err != nil {
 			return err
@@ -77,16 +95,12 @@ func (u *txUndo) queueAgain(h *Hold, op *fs.Undo, r *fs.OpResult) error {
 	return nil
 }
 
-// pathOfInput returns the path for which a call is repeated. That is its event's, unless the file
-// has been renamed, and the call has spared it the arrival under its new name (outcome_once.go).
-func (u *txUndo) pathOfInput(trigger string, c *Call) (string, error) {
-	e, w := &c.Event, u.m.triggers.named(trigger)
-	list, err := getOutcomes(u.v, e.Ino)
-	wasSpared := slices.ContainsFunc(list, func(o outcome) bool {
-		return o.ledger == o.ledger.main() && o.call == c.ID && o.marks&markSkippedAgain != 0
-	})
-	if err != nil || !wasSpared || w == nil {
-		return e.Path, err
+// presentPath returns the path for which an event is repeated: its own, unless its file has been
+// renamed since, and a rule selects the new name.
+func (u *txUndo) presentPath(trigger string, e *fs.Event) (string, error) {
+	w := u.m.triggers.named(trigger)
+	if w == nil || !IsAboutContent(e) || u.replay {
+		return e.Path, nil
 	}
 	if _, atPath, err := entryAt(u.v, e.Path); err != nil || atPath == e.Ino {
 		return e.Path, err
@@ -99,7 +113,7 @@ func (u *txUndo) pathOfInput(trigger string, c *Call) (string, error) {
 	now := e.Path
 	err = u.eachPath(n, maxEventLinks, func(p string) error {
 		visible, err := u.ownerSees(w, p)
-		if visible && w.selects(n, p) && u.revised() {
+		if visible && (e.IsNamed() || w.selects(n, p) || w.matches(e.Type, p)) {
 			now = p
 		}
 		return err
@@ -107,30 +121,16 @@ func (u *txUndo) pathOfInput(trigger string, c *Call) (string, error) {
 	return now, err
 }
 
-// queueUnlessOver queues the event of a call anew, unless a person has dismissed its file, or a
-// later delivery or call has superseded it.
-func (u *txUndo) queueUnlessOver(trigger string, c *Call, asJob bool) (fs.InvocationID, error) {
-	list, err := getOutcomes(u.v, c.Event.Ino)
-	isOver := slices.ContainsFunc(list, func(o outcome) bool {
-		return o.call == c.ID && o.marks&(markDismissed|markSuperseded) != 0
-	})
-	if err != nil || (isOver && u.revised()) {
-		return 0, err
-	}
-	return u.queueAnew(trigger, c.Event, asJob, c.ID+1)
-}
-
-// replaceLetter queues the event of a dead letter anew for a path, unless skip is set, and drops
-// the letter. One that has been retried or dropped needs nothing, and one whose file is gone stays.
-func (u *txUndo) replaceLetter(letter fs.InvocationID, p string, skip bool) (queued fs.InvocationID, err error) {
+// replaceLetter queues the event of a dead letter anew, unless skip is set, and drops the letter.
+// One that has been retried or dropped needs nothing, and one whose file is gone stays.
+func (u *txUndo) replaceLetter(letter fs.InvocationID, skip bool) (queued fs.InvocationID, err error) {
 	var inv fs.Invocation
 	if ok, err := load(u.v, key1(nil, tagLetter, letter), inv.Decode); err != nil || !ok {
 		return 0, err
 	}
 
 	if !skip {
-		inv.Event.Path = p
-		queued, err = u.queueAnew(inv.Trigger, inv.Event, false, 0)
+		queued, err = u.queueAnew(inv.Trigger, inv.Event, false)
 		if err != nil || queued == 0 {
 			return 0, err
 		}
@@ -138,13 +138,15 @@ func (u *txUndo) replaceLetter(letter fs.InvocationID, p string, skip bool) (que
 	return queued, u.queue.requeue(&fs.Requeue{IDs: []fs.InvocationID{letter}, Drop: true}, new(fs.OpResult))
 }
 
-// queueAnew queues an earlier event for the file that has its path now. It returns 0 if there is
-// none, or if the trigger may not know of it. All events of one undo must agree in asJob, whatever
-// they were before, or some would overtake the others. unlessFrom is as in fs.Enqueue.
-func (u *txUndo) queueAnew(trigger string, e fs.Event, asJob bool, unlessFrom fs.InvocationID) (fs.InvocationID, error) {
+// queueAnew queues an earlier event at its present path. It returns 0 if that has no file, or if
+// the trigger may not know of it.
+func (u *txUndo) queueAnew(trigger string, e fs.Event, asJob bool) (_ fs.InvocationID, err error) {
+	if e.Path, err = u.presentPath(trigger, &e); err != nil {
+		return 0, err
+	}
 	e.Time = u.tx.Time
-	if e.IsJob() != asJob && u.revised() {
-		e.FromJob, e.Pass = asJob, min(e.Pass, fs.PassOfOne)
+	if u.revised() {
+		e = Repeated(e, asJob)
 	}
 
 	if e.Type != fs.EventEvery && e.Type != fs.EventRemove {
@@ -158,6 +160,21 @@ func (u *txUndo) queueAnew(trigger string, e fs.Event, asJob bool, unlessFrom fs
 	}
 
 	var queued fs.OpResult
-	err := u.enqueueOp(&fs.Enqueue{Trigger: trigger, Event: e, UnlessFrom: unlessFrom}, &queued)
+	err = u.enqueueOp(&fs.Enqueue{Trigger: trigger, Event: e}, &queued)
 	return fs.InvocationID(queued.ID), err
+}
+
+// Repeated returns the event of an undone call as it is queued again. All events of one undo must
+// agree in asJob, whatever they were before, or some would overtake the others.
+func Repeated(e fs.Event, asJob bool) fs.Event {
+	e.Step = 0
+	if e.IsJob() != asJob {
+		e.FromJob, e.Pass = asJob, min(e.Pass, fs.PassOfOne)
+	}
+	return e
+}
+
+// IsAboutContent reports whether an event stands for its file under any name.
+func IsAboutContent(e *fs.Event) bool {
+	return e.Ino != 0 && e.Type&(fs.EventArrive|fs.EventClose|fs.EventCreate) != 0
 }

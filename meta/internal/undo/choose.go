@@ -17,16 +17,38 @@ type selection struct {
 	todo  []fs.TxNum // newest first
 	again []fs.TxNum // calls whose events are to be queued, if they are undone by then
 	gaps  []state.Gap
+
+	callers state.Callers
+	undone  map[cause]bool // the calls that are undone, for the events that they had caused
+}
+
+// A cause identifies a call by what the events that it has caused know of it.
+type cause struct {
+	trigger string
+	time    int64
+}
+
+// causeOf returns the call that has caused an event. It is zero if there is none.
+func causeOf(e *fs.Event) cause {
+	if len(e.Chain) == 0 {
+		return cause{}
+	}
+	return cause{e.Chain[len(e.Chain)-1], e.Time}
+}
+
+// noteUndone notes a call under the former and the present name of its function.
+func (s *selection) noteUndone(h *state.Hold) {
+	now, _ := s.callers.Of(h.Trigger, h.Version)
+	s.undone[cause{h.Trigger, h.Time}], s.undone[cause{now, h.Time}] = true, true
 }
 
 // chooser examines the records, oldest first: a folder is removed after the entries that need it.
 type chooser struct {
 	selection
-	r       kv.Reader
-	q       *Request
-	callers state.Callers
-	needed  map[fs.Ino]bool // the folders in which the selected records give names back
-	oldest  int64           // the time of the oldest record that the request concerns
+	r      kv.Reader
+	q      *Request
+	needed map[fs.Ino]bool // the folders in which the selected records give names back
+	oldest int64           // the time of the oldest record that the request concerns
 }
 
 func choose(r kv.Reader, q *Request) (selection, error) {
@@ -35,9 +57,13 @@ func choose(r kv.Reader, q *Request) (selection, error) {
 		return selection{}, err
 	}
 
-	c := chooser{r: r, q: q, callers: callers, needed: map[fs.Ino]bool{}, oldest: math.MaxInt64}
+	c := chooser{r: r, q: q, needed: map[fs.Ino]bool{}, oldest: math.MaxInt64}
+	c.callers, c.undone = callers, map[cause]bool{}
 	var failed error
 	err = state.EachHold(r, 0, math.MaxUint64, false, func(h *state.Hold) bool {
+		if h.Kind == state.CallRecord && h.UndoneBy != 0 {
+			c.noteUndone(h)
+		}
 		if !h.IsSnapshot() && h.Time >= q.Since {
 			failed = c.examine(h)
 		}
@@ -77,7 +103,7 @@ func (c *chooser) examine(h *state.Hold) error {
 		return nil
 	}
 	c.oldest = min(c.oldest, h.Time)
-	if c.q.Again && !h.Requeued {
+	if c.q.Again {
 		c.again = append(c.again, h.Num)
 	}
 	switch {

@@ -107,8 +107,8 @@ type watched struct {
 	after func()
 }
 
-func (w watched) Propose(op *fs.Undo) (fs.OpResult, error) {
-	res, err := w.world.Propose(op)
+func (w watched) Propose(op fs.Op, pre ...fs.Pre) (fs.OpResult, error) {
+	res, err := w.world.Propose(op, pre...)
 	if err == nil {
 		w.after()
 	}

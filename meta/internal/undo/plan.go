@@ -22,7 +22,6 @@ type plan struct {
 	later   map[fs.TxNum]bool     // the calls to take back besides the selected ones
 	refused map[fs.TxNum]Conflict // why a later call keeps a selected one from being undone
 	owed    []fs.TxNum            // calls that await their replay, at first those of interrupted runs
-	undone  map[cause]bool        // the calls that are undone, for the events that they had caused
 }
 
 type planner struct {
@@ -30,6 +29,7 @@ type planner struct {
 	ctx      context.Context
 	r        kv.Reader
 	replay   *Replay
+	rules    Rules // may be nil
 	callers  state.Callers
 	machine  *state.Machine
 	stage    *Stage
@@ -42,10 +42,10 @@ type planner struct {
 }
 
 // makePlan returns the plan for the records in todo, which are sorted newest first.
-func makePlan(ctx context.Context, r kv.Reader, st *Stage, replay *Replay, todo []fs.TxNum) (plan, error) {
+func makePlan(ctx context.Context, r kv.Reader, st *Stage, q *Request, todo []fs.TxNum) (plan, error) {
 	p := planner{
-		plan: plan{later: map[fs.TxNum]bool{}, refused: map[fs.TxNum]Conflict{}, undone: map[cause]bool{}},
-		ctx:  ctx, r: r, replay: replay, stage: st, machine: state.NewMachine(), selected: map[fs.TxNum]bool{},
+		plan: plan{later: map[fs.TxNum]bool{}, refused: map[fs.TxNum]Conflict{}},
+		ctx:  ctx, r: r, replay: q.Replay, rules: q.Rules, stage: st, machine: state.NewMachine(), selected: map[fs.TxNum]bool{},
 		touched: st.newScratch(kv.NewMem()), done: map[fs.TxNum]bool{}, stuck: map[fs.TxNum]Conflict{},
 	}
 	defer p.touched.close()
@@ -88,7 +88,6 @@ func (p *planner) index(oldest fs.TxNum) error {
 		switch {
 		case h.Kind != state.CallRecord:
 		case h.UndoneBy != 0:
-			p.undone[cause{h.Trigger, h.Time}] = true
 			if h.Letters != 0 && !h.Requeued {
 				p.owed = append(p.owed, h.Num)
 			}
@@ -181,7 +180,7 @@ func (p *planner) clear(view *scratch, num fs.TxNum) (ok bool, err error) {
 	}
 
 	if !p.selected[num] {
-		if path, err := changedInput(view, &h); path != "" || err != nil {
+		if path, err := p.changedInput(view, &h); path != "" || err != nil {
 			return p.refuse(&h, "its input "+path+" has changed since"), err
 		}
 	}
@@ -252,7 +251,7 @@ func (p *planner) obstacles(num fs.TxNum, conflicts state.Conflicts) ([]fs.TxNum
 
 // changedInput returns a file of a call's events, or one that it has read, that is no longer as the
 // call found it, or "". The call is undone in view.
-func changedInput(view kv.Reader, h *state.Hold) (path string, err error) {
+func (p *planner) changedInput(view kv.Reader, h *state.Hold) (path string, err error) {
 	read := map[fs.Ino]fs.Version{}
 	for _, in := range h.Inputs {
 		read[in.Ino] = in.DataVersion
@@ -269,6 +268,9 @@ func changedInput(view kv.Reader, h *state.Hold) (path string, err error) {
 			continue
 		}
 		a, err := state.Resolve(view, e.Path)
+		if unlessMissing(err) == nil && e.Ino != 0 && a.Ino != e.Ino {
+			a, err = p.findRenamed(view, h, &c)
+		}
 		if err != nil || e.Ino != 0 && a.Ino != e.Ino {
 			return e.Path, unlessMissing(err)
 		}
@@ -287,6 +289,17 @@ func changedInput(view kv.Reader, h *state.Hold) (path string, err error) {
 		}
 	}
 	return "", nil
+}
+
+// findRenamed returns the file of an invocation if it has only been renamed within the rules,
+// without a further call. The error is KindNotFound otherwise.
+func (p *planner) findRenamed(view kv.Reader, h *state.Hold, c *state.Call) (fs.Attr, error) {
+	trigger, _ := p.callers.Of(h.Trigger, h.Version)
+	path, err := state.SparedPath(view, c)
+	if err != nil || path == "" || !selectsAt(p.rules, trigger, c.Event, path) {
+		return fs.Attr{}, cmp.Or(err, error(fs.KindNotFound))
+	}
+	return state.Resolve(view, path)
 }
 
 // nameOf returns the path of a file or, if it has none, its number.

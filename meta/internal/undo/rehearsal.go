@@ -50,10 +50,10 @@ func (st *Stage) rehearse(r kv.Reader) *rehearsal {
 	return &rehearsal{st, state.NewMachine(), st.newScratch(r)}
 }
 
-func (s *rehearsal) Propose(op *fs.Undo) (fs.OpResult, error) {
+func (s *rehearsal) Propose(op fs.Op, pre ...fs.Pre) (fs.OpResult, error) {
 	changes := kv.NewOverlay(s.view)
 	changes.SetLimit(s.stage.Limit)
-	res, _, err := s.machine.Run(changes, &fs.Tx{Time: s.stage.Now, Ops: []fs.Op{op}})
+	res, _, err := s.machine.Run(changes, &fs.Tx{Time: s.stage.Now, Pre: pre, Ops: []fs.Op{op}})
 	if err != nil {
 		return fs.OpResult{}, err
 	}

@@ -6,8 +6,8 @@
 //
 // If a moved item or a folder above its former place has changed since, the item returns as closed
 // as its present place. A file that replaced another by a rename goes back to its former name. A
-// folder in which others have put files stays, without a report. An event is queued again only
-// once.
+// folder in which others have put files stays, without a report. The files of undone calls
+// run again once each, at their present paths (again.go).
 package undo
 
 import (
@@ -38,10 +38,12 @@ type Request struct {
 
 	Redo    bool // take back the undos of such records that were made Since
 	Partial bool // take back the rest of a record that has conflicts
-	Again   bool // then queue the events of the undone calls
+	Again   bool // then run the files of the undone calls
 
 	Replay *Replay // for a function, without Redo and Partial; nil: later calls stay
-	Rules  Rules   // for Progress.Unselected; may be nil
+	Rules  Rules   // may be nil
+
+	Rerun func(Rerun) // gets each file that is queued again, or cannot be; may be nil
 }
 
 // Outcome is what became of one record.
@@ -94,7 +96,7 @@ type Progress struct {
 	Queued  uint64 // events
 	Later   uint64 // calls that were taken back to be replayed; they are not part of Total
 
-	Unselected uint64 // those of Queued that no rule selects any more
+	Unselected uint64 // events that get no call, since no rule selects their files any more
 
 	// Records below Path that only Request.Overwritten and Request.Calls would have selected.
 	OtherOverwritten, OtherCalls uint64
@@ -103,7 +105,7 @@ type Progress struct {
 // A Target is a file system in which records are taken back.
 type Target interface {
 	// Propose applies an operation as a Tx of its own.
-	Propose(*fs.Undo) (fs.OpResult, error)
+	Propose(fs.Op, ...fs.Pre) (fs.OpResult, error)
 	// Record returns the record that such a Tx has made, or KindNotFound.
 	Record(fs.TxNum) (state.Hold, error)
 	// Read calls f with a frozen state that includes all such Txs.
@@ -120,7 +122,7 @@ type run struct {
 	todo   []fs.TxNum
 	plan   plan // zero without Request.Replay
 
-	index                   *scratch // see findMovers and findDeletions
+	index                   *scratch // see findMovers, findDeletions and findOwed
 	hasMovers, hasDeletions bool
 }
 
@@ -144,7 +146,7 @@ func Run(ctx context.Context, r kv.Reader, q Request, target Target, report func
 func (u *run) takeBackAll(ctx context.Context, s *selection, report func(Progress, *Outcome) error) (p Progress, err error) {
 	p = s.Progress
 	if u.q.Replay != nil {
-		if u.plan, err = makePlan(ctx, u.r, u.target.Stage(), u.q.Replay, s.todo); err != nil {
+		if u.plan, err = makePlan(ctx, u.r, u.target.Stage(), u.q, s.todo); err != nil {
 			return p, err
 		}
 		u.todo = slices.AppendSeq(u.todo, maps.Keys(u.plan.later))
@@ -160,6 +162,9 @@ func (u *run) takeBackAll(ctx context.Context, s *selection, report func(Progres
 			return p, err
 		}
 		u.noteForReplay(&o, &h)
+		if o.Undone && len(h.Calls) > 0 {
+			s.noteUndone(&h)
+		}
 		switch {
 		case o.Later && o.Undone:
 			p.Later++
@@ -183,7 +188,9 @@ func (u *run) takeBackAll(ctx context.Context, s *selection, report func(Progres
 		}
 	}
 	// Events are queued only now, so that the function does not change what is still to be undone.
-	err = u.queueAgain(ctx, s.again, &p, report)
+	if err = u.dropOwnEvents(s.undone); err == nil {
+		err = u.queueAgain(ctx, s, &p, report)
+	}
 	return p, err
 }
 

@@ -172,11 +172,11 @@ func (w *world) frozen() kv.Reader {
 	return r
 }
 
-func (w *world) Propose(op *fs.Undo) (fs.OpResult, error) {
+func (w *world) Propose(op fs.Op, pre ...fs.Pre) (fs.OpResult, error) {
 	w.now += int64(time.Second)
 	changes := kv.NewOverlay(w.v)
 	changes.SetLimit(w.stage.Limit)
-	res, _, err := w.m.Run(changes, &fs.Tx{Time: w.now, Cred: fs.Cred{Process: w.process}, Ops: []fs.Op{op}})
+	res, _, err := w.m.Run(changes, &fs.Tx{Time: w.now, Cred: fs.Cred{Process: w.process}, Pre: pre, Ops: []fs.Op{op}})
 	if err != nil {
 		return fs.OpResult{}, err
 	}
@@ -201,12 +201,12 @@ type failing struct {
 
 var errStopped = errors.New("stopped")
 
-func (f *failing) Propose(op *fs.Undo) (fs.OpResult, error) {
+func (f *failing) Propose(op fs.Op, pre ...fs.Pre) (fs.OpResult, error) {
 	f.txs--
 	if f.txs < 0 {
 		return fs.OpResult{}, errStopped
 	}
-	return f.world.Propose(op)
+	return f.world.Propose(op, pre...)
 }
 
 // undo runs a request, after checking that a dry run gives the same outcomes.
