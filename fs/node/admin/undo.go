@@ -1,6 +1,9 @@
 package admin
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // The requests and responses of undo, provenance and quotas. Paths in requests are bytes, because a
 // JSON string cannot hold every file name.
@@ -18,12 +21,12 @@ type (
 
 		Redo    bool `json:"redo,omitempty"`    // take back the undos of these changes instead
 		Partial bool `json:"partial,omitempty"` // take back the rest of a call that has conflicts
-		Again   bool `json:"again,omitempty"`   // queue the events of the undone calls
+		Again   bool `json:"again,omitempty"`   // run the files of the undone calls again
 		DryRun  bool `json:"dry_run,omitempty"`
 		// Replay also takes back the later calls that stand in the way, and runs them again in order.
 		Replay bool `json:"replay,omitempty"`
 		// All asks for the outcome of every change, and not only of those with conflicts or
-		// narrowed paths.
+		// narrowed paths, and for every rerun, and not only for the skipped ones.
 		All bool `json:"all,omitempty"`
 	}
 	// UndoReport holds the progress of an undo. It counts calls of functions, and single
@@ -38,8 +41,9 @@ type (
 		Already uint64 `json:"already_undone"` // by earlier runs
 		Paths   uint64 `json:"paths"`          // paths that were changed back
 		Queued  uint64 `json:"queued"`         // events
-		// Unselected counts those of Queued that are dropped, since no rule selects their files.
+		// Unselected counts the events that are dropped, since no rule selects their files.
 		Unselected uint64 `json:"unselected,omitempty"`
+		Skipped    uint64 `json:"skipped,omitempty"` // files that cannot run again
 		// The calls of that version that were running at the start. Those of a former version are
 		// stopped, and the live version gets their events. Those of the present version go on.
 		Stopped int `json:"stopped,omitempty"`
@@ -55,9 +59,15 @@ type (
 		// with metadata format 4 sets it.
 		Unrecorded float64 `json:"unrecorded_below_seconds,omitempty"`
 
-		Outcomes List[UndoOutcome] `json:"outcomes"` // since the last report, newest first
+		Outcomes List[UndoOutcome] `json:"outcomes"`         // since the last report, newest first
+		Reruns   []Rerun           `json:"reruns,omitempty"` // since the last report, in the order of the queue
 		DryRun   bool              `json:"dry_run"`
 		Done     bool              `json:"done"`
+	}
+	// Rerun is a file that an undo has queued again or, with Skipped, one that cannot run again.
+	Rerun struct {
+		Path    string `json:"path"`
+		Skipped string `json:"skipped,omitempty"` // deleted, overwritten, moved or superseded
 	}
 	// UndoOutcome is what became of one call or operation.
 	UndoOutcome struct {
@@ -164,3 +174,28 @@ type (
 		Counting bool   `json:"counting"`  // the usage lacks what was there before the quota
 	}
 )
+
+// Why says why a file cannot run again, and what to do.
+func (r *Rerun) Why() string {
+	switch r.Skipped {
+	case "deleted":
+		return "it has been deleted, so its results do not return; restore it from the trash to run it"
+	case "overwritten":
+		return "the version that the call had has been overwritten, so its results do not return; " +
+			"copy it from the trash under a free name to run it"
+	case "moved":
+		return "it has been moved out of the function's rules, so its results do not return; move it back to run it"
+	case "superseded":
+		return "a later file has been sent to this path, whose results it might replace; rename it to run it, or dismiss it"
+	}
+	return r.Skipped
+}
+
+// LaterCall returns the invocation that stands in the way of an undo and is not of the version that
+// is undone, or 0. A replay can take it back.
+func (c *Conflict) LaterCall(q *UndoRequest) uint64 {
+	if c.By == nil || (c.By.Trigger == q.Trigger && strings.HasPrefix(c.By.Version, q.Version[:min(len(q.Version), 16)])) {
+		return 0
+	}
+	return c.By.Invocation
+}

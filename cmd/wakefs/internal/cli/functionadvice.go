@@ -102,6 +102,10 @@ func nextStep(o *admin.Outcome) string {
 	case o.Cause == fs.CauseHalfWritten, o.Gone && o.State == fs.FileRejected:
 		return itsCall
 	case o.Gone, o.Cause == fs.CauseAbsent:
+	case o.Superseded && o.Cause == fs.CauseUndone:
+		return "a later file was sent to this path; to run this one anyway: " + runNow(o.Function, o.ExactPath()) + orDismiss
+	case o.Cause == fs.CauseUndone && !o.Outside:
+		return "to run it: " + commandLine("function", "run", o.Function, "--missing") + orDismiss
 	case o.Superseded:
 		return "a later file was sent to its first path, so no run takes this one; delete it, dismiss it, or move it back; " + itsCall
 	case o.State == fs.FileRejected && o.Outside:
@@ -115,7 +119,7 @@ func nextStep(o *admin.Outcome) string {
 	case o.State == fs.FileMissing:
 		return "to run it: " + commandLine("function", "run", o.Function, "--missing")
 	case isWatch || o.Outside:
-	case o.State == fs.FileUnknown, o.Cause == fs.CauseDropped, o.Cause == fs.CauseUndone, o.Cause == fs.CauseDismissed:
+	case o.State == fs.FileUnknown, o.Cause == fs.CauseDropped, o.Cause == fs.CauseDismissed:
 		glob := script.LiteralGlob(o.ExactPath())
 		if o.Folder {
 			glob += "/"

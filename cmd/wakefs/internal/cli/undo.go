@@ -83,6 +83,10 @@ func newTriggerUndo() *cobra.Command {
 by this; other functions are. HTTP requests cannot be taken back. Unless the version is still live,
 its running calls are stopped, and the live version gets their events.
 
+The files of the undone calls are missing until they run again, or you dismiss them. --again queues
+each of them once, under its present name. A file that cannot run, as when it has been deleted, is
+reported, and the exit code is 1.
+
 If one of a call's files has been changed since, the call is left alone and reported, and the exit
 code is 1. An interrupted run can be repeated.
 
@@ -156,10 +160,16 @@ func (u *undoCommand) run(cmd *cobra.Command) (err error) {
 	default:
 		u.printSummary(out, &r)
 	}
-	if err != nil || r.Left+r.Partly == 0 || u.q.DryRun {
+
+	switch {
+	case err != nil || u.q.DryRun:
 		return err
+	case r.Left+r.Partly > 0:
+		return errors.New("not everything was taken back")
+	case r.Skipped > 0:
+		return errors.New("not every file runs again")
 	}
-	return errors.New("not everything was taken back")
+	return nil
 }
 
 // confirmReplay shows the plan of an undo that takes back later calls, and fails unless the user
@@ -193,10 +203,14 @@ func (u *undoCommand) follow(ctx context.Context, out io.Writer) (last admin.Und
 	err = stream(ctx, admin.Undo, u.q, func(r admin.UndoReport) error {
 		if u.asJSON {
 			r.Outcomes = append(last.Outcomes, r.Outcomes...)
-		} else if len(r.Outcomes) > 0 {
+			r.Reruns = append(last.Reruns, r.Reruns...)
+		} else if len(r.Outcomes)+len(r.Reruns) > 0 {
 			progress.clear()
 			for i := range r.Outcomes {
 				u.printOutcome(out, &r.Outcomes[i])
+			}
+			for _, f := range r.Reruns {
+				u.printRerun(out, &f)
 			}
 		}
 		last = r
@@ -248,14 +262,21 @@ func (u *undoCommand) printOutcome(out io.Writer, o *admin.UndoOutcome) {
 	}
 }
 
-// noteObstacle notes what the advice about a conflict depends on.
-func (u *undoCommand) noteObstacle(o *admin.UndoOutcome, c *admin.Conflict) {
-	byThisVersion := c.By != nil && c.By.Trigger == u.q.Trigger && strings.HasPrefix(c.By.Version, short(u.q.Version))
-	if c.By == nil || byThisVersion {
-		u.partialHelps = u.partialHelps || o.Invocation != 0
+func (u *undoCommand) printRerun(out io.Writer, f *admin.Rerun) {
+	if f.Skipped == "" {
+		fmt.Fprintf(out, "%-8s%s\n", "run", u.place.show(f.Path))
 		return
 	}
-	u.inTheWay = c.By.Invocation
+	fmt.Fprintf(out, "%-8s%s: %s\n", "skip", u.place.show(f.Path), readable(f.Why()))
+}
+
+// noteObstacle notes what the advice about a conflict depends on.
+func (u *undoCommand) noteObstacle(o *admin.UndoOutcome, c *admin.Conflict) {
+	if later := c.LaterCall(&u.q); later != 0 {
+		u.inTheWay = later
+		return
+	}
+	u.partialHelps = u.partialHelps || o.Invocation != 0
 }
 
 func (u *undoCommand) printSummary(out io.Writer, r *admin.UndoReport) {
@@ -282,6 +303,7 @@ func (u *undoCommand) printSummary(out io.Writer, r *admin.UndoReport) {
 		{r.Left, fmt.Sprintf("%s %sleft alone", count(r.Left), verb)},
 		{r.Already, count(r.Already) + " undone before"},
 		{r.Queued, plural(int(r.Queued), "event", "events") + " " + verb + "queued again"},
+		{r.Skipped, plural(int(r.Skipped), "file", "files") + " " + verb + "skipped"},
 	} {
 		if p.n > 0 {
 			parts = append(parts, p.text)
@@ -331,10 +353,8 @@ func (u *undoCommand) advice(r *admin.UndoReport) []string {
 			plural(r.Running, "running call", "running calls")),
 		when(r.Live && !q.Redo && !none, "This version is still live: correct the script, or run `wakefs function disable %s`.",
 			readable(q.Trigger)),
-		when(q.Again && !q.DryRun && r.Queued < r.Undone, "A file does not run again if it is gone or dismissed, or if a later "+
-			"file or call has followed it; `wakefs function why FILE` shows its state."),
 		when(q.Trigger != "" && r.Undone > 0 && !q.Again && !q.Redo && !q.DryRun,
-			"Their files are not handled again. To give them to another version, repeat this command with --again."),
+			"Their files are not handled again, and count as missing. To give them to another version, repeat this command with --again."),
 	}
 }
 

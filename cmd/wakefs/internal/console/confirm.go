@@ -11,11 +11,18 @@ type question struct {
 	Command string
 	Button  string // empty if there is nothing to do
 	Danger  bool
-	Option  struct{ Field, Label string } // a checkbox
+	Option  option // a checkbox
+	Other   option // a further button
 	Back    string
 
 	Action string
 	Fields url.Values
+}
+
+// An option is a field of a question, if it has a name.
+type option struct {
+	Field, Label string
+	Checked      bool
 }
 
 func (r *request) confirmed() bool { return r.PostForm.Get("confirmed") != "" }

@@ -19,6 +19,23 @@ type undone struct {
 	admin.UndoReport
 	changes, conflicts, narrowed []string
 	narrowedCount                int
+	reruns, skipped              []string
+	hasLaterCalls                bool // in its way
+}
+
+// addLine adds a line to a list that is not full.
+func addLine(list *[]string, line string) {
+	if len(*list) < undoDetails {
+		*list = append(*list, line)
+	}
+}
+
+// withRest returns the lines of a list that stand for total items.
+func withRest(list []string, total uint64) []string {
+	if total <= uint64(len(list)) {
+		return list
+	}
+	return append(list, "… and "+number(total-uint64(len(list)))+" more")
 }
 
 // opposites has what an undo does, by the change that it takes back.
@@ -30,16 +47,24 @@ func (r *request) undo(q admin.UndoRequest) (u undone, err error) {
 	err = lines(r, admin.Undo, q, func(report *admin.UndoReport) {
 		u.UndoReport = *report
 		for _, o := range report.Outcomes {
-			for _, c := range o.Changes[:min(len(o.Changes), undoDetails-len(u.changes))] {
-				u.changes = append(u.changes, opposites[c.Kind]+" "+clip(200, c.Path))
+			for _, c := range o.Changes {
+				addLine(&u.changes, opposites[c.Kind]+" "+clip(200, c.Path))
 			}
-			for _, c := range o.Conflicts[:min(len(o.Conflicts), undoDetails-len(u.conflicts))] {
-				u.conflicts = append(u.conflicts, "leave     "+clip(200, c.Path)+": "+c.Detail)
+			for _, c := range o.Conflicts {
+				addLine(&u.conflicts, "leave     "+clip(200, c.Path)+": "+c.Detail)
+				u.hasLaterCalls = u.hasLaterCalls || c.LaterCall(&q) != 0
 			}
-			for _, p := range o.Narrowed[:min(len(o.Narrowed), undoDetails-len(u.narrowed))] {
-				u.narrowed = append(u.narrowed, "narrow    "+clip(200, p))
+			for _, p := range o.Narrowed {
+				addLine(&u.narrowed, "narrow    "+clip(200, p))
 			}
 			u.narrowedCount += len(o.Narrowed)
+		}
+		for _, f := range report.Reruns {
+			if f.Skipped == "" {
+				addLine(&u.reruns, "run       "+clip(200, f.Path))
+			} else {
+				addLine(&u.skipped, "skip      "+clip(200, f.Path)+": "+f.Why())
+			}
 		}
 	})
 	return u, err
@@ -56,7 +81,18 @@ func (u *undone) reply(r *request, title, noun string, q question) reply {
 		narrowed = "The undo narrows the permissions of " + count(u.narrowedCount, "path") +
 			", which would admit more users now."
 	}
-	notes := append(u.conflicts, u.narrowed...)
+	skipped := ""
+	if u.Skipped > 0 {
+		skipped = "The results of " + count(u.Skipped, "file") + " will not return."
+	}
+	if u.Unselected > 0 {
+		skipped += " No rule of the live version selects " + count(u.Unselected, "earlier event") + "."
+	}
+	later := ""
+	if u.Later > 0 {
+		later = "The replay takes back " + count(u.Later, "later call") + " too, and runs all in their order."
+	}
+	notes := slices.Concat(withRest(u.skipped, u.Skipped), u.conflicts, u.narrowed)
 	woken := ""
 	if len(u.Woke) > 0 {
 		woken = "The undo wakes these functions: " + strings.Join(slices.Sorted(maps.Keys(u.Woke)), ", ") + "."
@@ -69,8 +105,12 @@ func (u *undone) reply(r *request, title, noun string, q question) reply {
 		running = "This version has " + count(uint64(u.Running), "running call") + ", which may yet change files."
 	}
 	if r.confirmed() {
+		if u.Undone == 0 && u.Queued > 0 {
+			text := []string{"Queued " + count(u.Queued, "file") + " for the live version.", left, skipped}
+			return report("Queued", outcome{Text: text, Details: notes, Command: q.Command, Back: q.Back})
+		}
 		text := []string{fmt.Sprintf("Took back %s, which changed %s.", count(u.Undone, noun), count(u.Paths, "path")),
-			left, narrowed, woken, running}
+			later, left, skipped, narrowed, woken, running}
 		if u.Queued > 0 {
 			text = append(text, "Queued "+count(u.Queued, "event")+" for the live version.")
 		}
@@ -78,31 +118,65 @@ func (u *undone) reply(r *request, title, noun string, q question) reply {
 		return report("Undone", outcome{Text: text, Details: notes, Command: q.Command, Back: q.Back})
 	}
 	summary := fmt.Sprintf("This takes back %s, and changes %s.", count(u.Undone, noun), count(u.Paths, "path"))
-	q.Button, q.Danger, q.Details = "Undo", true, append(u.changes, notes...)
-	if u.Undone == 0 && u.Stopped == 0 {
-		summary, q.Button, q.Text = "History has no "+noun+" here that could be taken back.", "", nil
-	} else if more := u.Paths - uint64(len(u.changes)); more > 0 {
-		q.Details = append(q.Details, "… and "+number(more)+" more")
+	q.Button, q.Danger = "Undo", true
+	q.Details = slices.Concat(withRest(u.reruns, u.Queued), notes, withRest(u.changes, u.Paths))
+	queued := ""
+	if u.Queued > 0 {
+		queued = "The live version then gets " + count(u.Queued, "event") + "."
 	}
-	q.Text = append([]string{summary, left, narrowed, woken, running}, q.Text...)
+
+	switch {
+	case u.Undone > 0 || u.Stopped > 0:
+	case u.Queued > 0:
+		summary, queued = "The live version gets "+count(u.Queued, "file")+" that this version has left without results.", ""
+		r.PostForm.Set(q.Option.Field, "on")
+		q.Button, q.Danger, q.Option = "Run again", false, option{}
+	default:
+		summary, q.Button, q.Text = "History has no "+noun+" here that could be taken back.", "", nil
+	}
+	q.Text = append([]string{summary, later, queued, left, skipped, narrowed, woken, running}, q.Text...)
 	return r.ask(title, q)
 }
 
+// undoFunction plans with the files running again, if another version is live. The confirmation
+// may decline that, or ask for the plan of a replay instead.
 func undoFunction(r *request) (reply, error) {
-	q := admin.UndoRequest{Trigger: r.PathValue("name"), Version: r.field("version"), Again: r.field("again") != ""}
+	if r.PostForm.Has("plan-replay") {
+		for _, field := range []string{"plan-replay", "confirmed", "again"} {
+			r.PostForm.Del(field)
+		}
+		r.PostForm.Set("replay", "yes")
+	}
+	q := admin.UndoRequest{Trigger: r.PathValue("name"), Version: r.field("version"), Replay: r.PostForm.Has("replay")}
+	f, err := r.function("")
+	if err != nil && err != errNoFunction { // the records outlast the function
+		return nil, err
+	}
+	hasOtherVersion := f.Version != "" && !strings.HasPrefix(f.Version, q.Version)
+	q.Again = hasOtherVersion && (!r.confirmed() || r.field("again") != "")
+
 	u, err := r.undo(q)
 	if err != nil {
 		return nil, err
 	}
+
 	args := []string{"function", "undo", q.Trigger, short(q.Version)}
 	if q.Again {
 		args = append(args, "--again")
 	}
+	if q.Replay {
+		args = append(args, "--replay")
+	}
 	ask := question{Command: admin.CommandLine(args...), Back: functionURL(q.Trigger)}
 	if u.Live {
-		ask.Text = []string{"This version is still live, and goes on with new events."}
-	} else {
-		ask.Option.Field, ask.Option.Label = "again", "Then run the live version on the same events"
+		ask.Text = []string{"This version is still live, and goes on with new events. Its files then count as not processed: " +
+			"save a corrected version or roll back, and undo this version once more to run them."}
+	}
+	if hasOtherVersion {
+		ask.Option = option{"again", "Run the live version on these files, which otherwise count as not processed", true}
+	}
+	if u.hasLaterCalls && !q.Replay {
+		ask.Other = option{Field: "plan-replay", Label: "Replay the later calls…"}
 	}
 	return u.reply(r, fmt.Sprintf("Undo version %s of %s?", short(q.Version), q.Trigger), "call", ask), nil
 }

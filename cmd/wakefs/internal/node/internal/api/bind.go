@@ -140,7 +140,7 @@ func (s *Server) Bind(p Parts) {
 	s.files = fileHandlers{meta: p.Meta, triggers: &s.triggers, queueing: make(chan struct{}, 1)}
 	s.web = webHandlers{console: p.Console, users: p.Users}
 	s.undo = undoHandlers{
-		meta: p.Meta, triggers: &s.triggers, files: &s.files, running: make(chan struct{}, 1), rehearsing: make(chan struct{}, 1),
+		meta: p.Meta, triggers: &s.triggers, running: make(chan struct{}, 1), rehearsing: make(chan struct{}, 1),
 	}
 	s.quotas = quotaHandlers{meta: p.Meta, files: p.Files}
 	s.users = userHandlers{users: p.Users, consoleURL: p.ConsoleURL, homes: homes{

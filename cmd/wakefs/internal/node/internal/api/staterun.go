@@ -14,8 +14,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/dispatch/passes"
 )
 
-// This file runs a function on the files whose records say so. `run --state`, `run --missing`,
-// `undo --again` and the console all choose their files here.
+// This file runs a function on the files whose records say so. `run --state`, `run --missing` and
+// the console all choose their files here.
 //
 // Such a run is a call of its own, and not a pass.
 
@@ -53,34 +53,11 @@ func (h *fileHandlers) serveRun(ctx context.Context, q *admin.StateRunRequest, w
 	return writeLine(w, &run.r)
 }
 
-// runIdleCalls is the part of `undo --again` for which history has no records: it queues the files
-// for which a version has written nothing. It returns their number.
-func (h *fileHandlers) runIdleCalls(ctx context.Context, undo *admin.UndoRequest, version string) (uint64, error) {
-	t, err := h.triggers.find(ctx, undo.Trigger)
-	hasRecords := func(m fs.Match) bool { return m.Events&(fs.EventArrive|fs.EventEvery) != 0 }
-	if err != nil || !slices.ContainsFunc(t.On, hasRecords) {
-		return 0, err
-	}
-
-	run := h.newStateRun(&admin.StateRunRequest{
-		RunRequest: admin.RunRequest{Trigger: undo.Trigger, DryRun: undo.DryRun},
-		States:     []fs.FileState{fs.FileDone, fs.FileRejected}, Version: version,
-	}, io.Discard)
-	run.narrow = func(o *fs.Outcome) bool { return o.WroteNothing && o.Time/1e9 >= undo.Since.Unix() }
-
-	err = run.run(ctx)
-	if undo.DryRun {
-		return run.r.Matched, err
-	}
-	return run.r.Queued, err
-}
-
 // A stateRun queues the files of one function that have some states.
 type stateRun struct {
 	*backfill
 	files  *fileHandlers
 	choice *admin.StateRunRequest
-	narrow func(*fs.Outcome) bool // may be nil
 
 	versions []string // the IDs that choice.Version has had, under each name of the function
 	page     []rerun
@@ -167,7 +144,7 @@ func (m *stateRun) isAsked(o *fs.Outcome) bool {
 	isItsVersion := func(id string) bool { return o.Version != "" && strings.HasPrefix(id, o.Version) }
 
 	return (m.q.Over == "" || matches(o.Path) || (o.SentTo != "" && matches(o.SentTo))) &&
-		(m.versions == nil || slices.ContainsFunc(m.versions, isItsVersion)) && (m.narrow == nil || m.narrow(o))
+		(m.versions == nil || slices.ContainsFunc(m.versions, isItsVersion))
 }
 
 func (m *stateRun) visit(ctx context.Context, o *fs.Outcome) (err error) {
@@ -200,7 +177,7 @@ func (m *stateRun) add(ctx context.Context, o *fs.Outcome) error {
 	switch {
 	case o.SentTo != "":
 		return m.moveBack(ctx, o, next.pre, arrival)
-	case o.Outside, o.Cause == fs.CauseLost, o.Cause == fs.CauseHidden, o.Cause == fs.CauseOwn, o.Event != nil && o.Event.Held():
+	case o.Outside, o.Superseded, o.Cause == fs.CauseLost, o.Cause == fs.CauseHidden, o.Cause == fs.CauseOwn, o.Event != nil && o.Event.Held():
 		m.leave(o)
 		return nil
 	case o.Event != nil:

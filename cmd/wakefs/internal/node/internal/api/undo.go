@@ -18,7 +18,6 @@ import (
 type undoHandlers struct {
 	meta       *meta.Node
 	triggers   *triggerHandlers
-	files      *fileHandlers
 	running    chan struct{} // has room for one run, since two would undo records out of order
 	rehearsing chan struct{} // has room for one dry run, which may take the memory of a large call
 }
@@ -35,6 +34,7 @@ func cleanPath(op string, p []byte) (string, error) {
 const (
 	undoReportEvery = 100 * time.Millisecond
 	undoReportSize  = 256 << 10
+	perReportedItem = 100 // bytes beside its texts
 )
 
 // undo serves the stream "undo".
@@ -69,9 +69,18 @@ func (h *undoHandlers) undo(ctx context.Context, req []byte, w io.Writer) error 
 		r.Already, r.Queued, r.OtherOverwritten, r.OtherCalls = p.Already, p.Queued, p.OtherOverwritten, p.OtherCalls
 		r.Later, r.Unselected = p.Later, p.Unselected
 		err := writeLine(w, &r)
-		r.Outcomes, sent = nil, time.Now()
+		r.Outcomes, r.Reruns, sent = nil, nil, time.Now()
 		size = 0
 		return err
+	}
+	run.Rerun = func(f meta.UndoRerun) {
+		if f.Skipped != "" {
+			r.Skipped++
+		}
+		if q.All || f.Skipped != "" {
+			r.Reruns = append(r.Reruns, admin.Rerun(f))
+			size += perReportedItem + len(f.Path)
+		}
 	}
 	p, err := h.meta.Undo(ctx, run, q.DryRun, func(p meta.UndoProgress, o *meta.UndoOutcome) error {
 		if o != nil {
@@ -96,13 +105,6 @@ func (h *undoHandlers) undo(ctx context.Context, req []byte, w io.Writer) error 
 		if p.Version, err = h.storedVersion(ctx, &q); err != nil {
 			return err
 		}
-	}
-	if q.Again {
-		idle, err := h.files.runIdleCalls(ctx, &q, p.Version)
-		if err != nil {
-			return err
-		}
-		p.Queued += idle
 	}
 	r.Done = true
 	return send(&p)
@@ -191,16 +193,15 @@ func (h *undoHandlers) storedVersion(ctx context.Context, q *admin.UndoRequest) 
 
 // reportedSize estimates the bytes of an outcome in a report.
 func reportedSize(o *meta.UndoOutcome) int {
-	const perItem = 100
-	size := perItem + len(o.Input)
+	size := perReportedItem + len(o.Input)
 	for _, c := range o.Changes {
-		size += perItem + len(c.Path) + len(c.From)
+		size += perReportedItem + len(c.Path) + len(c.From)
 	}
 	for _, c := range o.Conflicts {
-		size += perItem + len(c.Path) + len(c.Detail) + len(c.Kept)
+		size += perReportedItem + len(c.Path) + len(c.Detail) + len(c.Kept)
 	}
 	for _, p := range o.Narrowed {
-		size += perItem + len(p)
+		size += perReportedItem + len(p)
 	}
 	return size
 }
