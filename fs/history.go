@@ -137,7 +137,8 @@ const UndoContinues = 1
 //
 // Errors: KindNotFound (no such record), KindConflict (a file or name has changed since; nothing
 // was done), KindQuota. Events: those of the opposite operations, but none for the function that is
-// undone. The files of a call's arrivals become missing, and its unfinished invocations are dropped.
+// undone. The files of a call's arrivals become missing, and its unfinished invocations are
+// dropped.
 type Undo struct {
 	Record TxNum
 	Force  bool // also take back the files whose content or attributes have changed since

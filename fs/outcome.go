@@ -46,7 +46,7 @@ const (
 
 	CauseDismissed StateCause = "dismissed" // skipped: a person has ended its alarm
 
-	CauseUndone     StateCause = "undone"     // missing, or outside the rules skipped: its call is undone
+	CauseUndone     StateCause = "undone"     // missing (skipped outside the rules): by an undo
 	CauseChanged    StateCause = "changed"    // missing or unknown: since its last call
 	CauseUnfinished StateCause = "unfinished" // missing: its writer has broken off
 	CauseTaken      StateCause = "taken"      // missing: another function took it before its call

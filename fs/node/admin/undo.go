@@ -60,7 +60,7 @@ type (
 		Unrecorded float64 `json:"unrecorded_below_seconds,omitempty"`
 
 		Outcomes List[UndoOutcome] `json:"outcomes"`         // since the last report, newest first
-		Reruns   []Rerun           `json:"reruns,omitempty"` // since the last report, in the order of the queue
+		Reruns   []Rerun           `json:"reruns,omitempty"` // since the last report, in order
 		DryRun   bool              `json:"dry_run"`
 		Done     bool              `json:"done"`
 	}
