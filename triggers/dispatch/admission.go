@@ -131,6 +131,7 @@ func (a *admission) add(v *admit.Verdict, spec *script.Spec) {
 	}
 
 	a.pass.Stages = fs.StageQuery{Upstream: v.Upstream, Except: append(a.pass.Stages.Except, v.Past.Except...)}
+	a.pass.HasUnit = a.pass.HasUnit || v.IsUnit
 	a.call = append(a.call, *v.Inv)
 	a.shown = append(a.shown, shown)
 }

@@ -211,6 +211,45 @@ func TestResultsOfBatchDescendFromTheirSources(t *testing.T) {
 	})
 }
 
+// No call causes the event of a correction, and a further stage follows it.
+func TestUnitWaitsForCorrectionInTheMiddle(t *testing.T) {
+	for _, content := range []string{"bad", "wrong"} {
+		t.Run(content, func(t *testing.T) {
+			copies := func(c *wake.Context, e wake.Event) error {
+				_, err := c.Copy(e.Path, "/out/d1/"+e.Name)
+				return err
+			}
+			more := handlers{"convert": copies, "check": convertTo("/checked"), "polish": convertTo("/final"), "sum": sumOf("/final/D/*")}
+			onPipeline(t, more, func(t *testing.T, s *stage) {
+				s.deployWith("check", "on ready /out/*/*.p", "attempts 1")
+				s.deployWith("polish", "on ready /checked/*/*.p", "settle 5s")
+				s.send("d1", "1", content)
+				s.wantCollected()
+
+				s.Write("/out/d1/b.p", "2")
+				s.wantCollected("12")
+			})
+		})
+	}
+}
+
+// The call finds no result that would make it ask, since the delivery has come again with other
+// parts after the call was admitted.
+func TestUnitIsCheckedAgainAfterItsCall(t *testing.T) {
+	sum := func(c *wake.Context, e wake.Event) error {
+		time.Sleep(2 * time.Second)
+		return sumOf("/out/D/*")(c, e)
+	}
+	onPipeline(t, handlers{"sum": sum}, func(t *testing.T, s *stage) {
+		s.deployWith("convert", "on ready /parts/*/*.p", "settle 10s")
+		s.send("d1")
+		time.Sleep(2 * time.Second)
+		s.Write("/parts/d1/a.p", "1")
+		s.wantCollected("1")
+		s.wantStats("sum", 1, 0, 0, 0)
+	})
+}
+
 func TestPassOfFormerLeaderGoesOn(t *testing.T) {
 	onStage(t, takesASecond, func(t *testing.T, s *stage) {
 		s.oldFiles("/f", 3)

@@ -91,6 +91,9 @@ func (a *attempt) collect(ctx context.Context) {
 	if _, misuse := a.live.postponements.result(); misuse != nil {
 		f.misuse = misuse
 	}
+	if f.aborted == nil {
+		h.RecheckUnit()
+	}
 	f.obstacle, f.claimErr = h.Obstacle(), h.RefusedClaim()
 	f.usedNetwork, f.outage = len(h.Requests()) > 0 || len(h.Connections()) > 0, h.Outage()
 	f.outcome.Output += a.overlookedRefusal()

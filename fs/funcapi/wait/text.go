@@ -51,8 +51,11 @@ func (r Reason) Text() string {
 	case Stage:
 		return "it waits for " + function + ", which has yet to handle " + file
 	case FailedStage:
-		if r.Detail == string(fs.FileRejected) {
+		switch fs.FileState(r.Detail) {
+		case fs.FileRejected:
 			return "it waits for " + function + ", which has rejected " + file
+		case fs.FileMissing:
+			return "it waits for " + function + ", whose call for " + file + " was undone"
 		}
 		return "it waits for " + function + ", which has failed on " + file
 	case Lock:

@@ -368,7 +368,7 @@ func (ev *txEvents) enqueue(w *subscriber, e *event) error {
 		inv.Event.Until = e.moved.Until
 		inv.Event.After = e.after
 	}
-	if err := cmp.Or(ev.announce(w, s, &inv, n), ev.followLoop(&inv)); err != nil {
+	if err := cmp.Or(ev.announce(w, s, &inv, n), ev.followLoop(&inv), ev.queue.adopt(&inv, s)); err != nil {
 		return err
 	}
 	if len(ev.tx.Chain) >= fs.MaxChain {

@@ -143,7 +143,7 @@ func (t *txn) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
 		err = q.recordSkipped(w, n, "/", &o) // a call for one of them would be a repetition
 	}
 	if err == nil && reason != "" {
-		err = q.keepRejection(inv, s, n)
+		err = q.keepEvent(inv, inv.ID, s, n)
 	}
 	if err == nil && reason != "" && now != "" && dirOf(now) != dirOf(e.Path) {
 		err = t.noteAside(s, e.Path, now)

@@ -67,6 +67,9 @@ func (t *txn) markInput(trigger, version string, c *Call, undone bool) error {
 		return err
 	}
 	last, err := t.queue.outcomeAt(s, n, c.Event.Path)
+	if undone && err == nil {
+		err = t.queue.keepUndone(c, s, n)
+	}
 
 	switch {
 	case err != nil:

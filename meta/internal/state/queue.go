@@ -83,6 +83,9 @@ func (q *txQueue) putInvocation(tag byte, inv *fs.Invocation) {
 	q.set(key1(q.key[:0], tag, inv.ID), inv.Append(q.buf[:0]))
 	q.set(keyOf(q.key[:0], tag, inv.Trigger, inv.ID), nil)
 	q.indexFollower(inv)
+	if tag == tagLetter && len(inv.Descent) > 0 {
+		q.v.Set(keyLetterAt(inv), fs.AppendUint(nil, inv.ID))
+	}
 	if tag == tagInvocation && inv.Event.Type == fs.EventFolder {
 		q.eff.Folders = append(q.eff.Folders, *inv)
 	}
@@ -93,6 +96,9 @@ func (q *txQueue) deleteInvocation(tag byte, inv *fs.Invocation) {
 	q.remove(key1(q.key[:0], tag, inv.ID))
 	q.remove(keyOf(q.key[:0], tag, inv.Trigger, inv.ID))
 	q.unindexFollower(inv)
+	if tag == tagLetter && len(inv.Descent) > 0 {
+		q.v.Delete(keyLetterAt(inv))
+	}
 }
 
 // pending returns an invocation that is pending at the given attempt, or KindConflict.

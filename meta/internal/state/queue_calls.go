@@ -151,6 +151,9 @@ func (t *txn) enqueueOp(op *fs.Enqueue, r *fs.OpResult) error {
 	if (inv.Event.FromJob || inv.Event.Selector != 0) && !t.revised() {
 		inv.Event.FromJob, inv.Event.Selector = false, 0
 	}
+	if err := t.queue.adoptAgain(&inv, s, n); err != nil {
+		return err
+	}
 	t.queue.addPending(&inv, s)
 	r.ID = uint64(inv.ID)
 	return t.queue.lowerSince(tr.Name, tr.Deployed, n)

@@ -39,7 +39,8 @@ const (
 	tagOutcome    = 'O' // ino → outcomes
 	tagSent       = 'E' // ledger, 0, hash of a path → sent; ledger, 1, slot → that hash
 	tagFollower   = 'j' // ino, invocation → nothing; index of postponed and announced arrivals
-	tagRejected   = 'J' // invocation → its copy, if its call has rejected the file
+	tagKept       = 'J' // invocation → its copy, if its call has rejected the file or was undone
+	tagLetterAt   = 'y' // trigger, 0, path → its newest dead letter that has a descent
 
 	// These exist only after history has been started.
 	tagBorn     = 'X' // ino, name → TxNum of an xattr, whose value has no room for it

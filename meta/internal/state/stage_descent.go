@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
 // This file gives a new invocation its fs.Invocation.Descent.
@@ -133,6 +134,65 @@ func (q *txQueue) bequeath(dropped *fs.Invocation, successor fs.InvocationID) er
 	heir.Descent = append([]fs.Ancestor{{ID: began(dropped)}}, own...)
 	q.set(key, heir.Append(nil))
 	return nil
+}
+
+func keyLetterAt(inv *fs.Invocation) []byte {
+	return keyVersion(nil, tagLetterAt, inv.Trigger, inv.Event.Path)
+}
+
+// adopt gives a new invocation that no call has caused the descent of the failed or rejected event
+// at its path. A unit that has waited for that event then waits for the correction, through all
+// further stages.
+func (q *txQueue) adopt(inv *fs.Invocation, s *stats) (err error) {
+	if len(inv.Descent) > 0 || s.Dead+s.Rejected == 0 || !q.revised() {
+		return nil
+	}
+
+	var id fs.InvocationID
+	found, err := load(q.v, keyLetterAt(inv), func(d *fs.Decoder) { id = fs.InvocationID(d.Uint()) })
+	if found && err == nil {
+		var letter fs.Invocation
+		_, err = load(q.v, key1(nil, tagLetter, id), letter.Decode)
+		inv.Descent = letter.Descent
+	}
+	if found || err != nil || s.Rejected == 0 {
+		return err
+	}
+
+	last, err := s.sentAt(q.v, inv.Event.Path)
+	if last == nil || last.end.verdict != verdictRejected {
+		return err
+	}
+	var kept keptEvent
+	_, err = load(q.v, key1(nil, tagKept, last.event), kept.decode)
+	inv.Descent = kept.inv.Descent
+	return err
+}
+
+// adoptAgain is adopt for an event that a pass or an undo queues for the file n, which may be nil.
+// If nothing has failed at its path, the file's origin gives the descent.
+func (q *txQueue) adoptAgain(inv *fs.Invocation, s *stats, n *inode) error {
+	err := q.adopt(inv, s)
+	if err == nil && len(inv.Descent) == 0 && n != nil && q.revised() {
+		inv.Descent, err = traceDescent(q.v, q.m, n)
+	}
+	return err
+}
+
+// traceDescent returns the descent of the file n, as far as the origins of existing files show it.
+func traceDescent(r kv.Reader, m *matcher, n *inode) (line []fs.Ancestor, err error) {
+	for err == nil && n.Origin.Path != "" && n.Origin.Ino != n.Ino && len(line) < fs.MaxChain {
+		made := n.Origin
+		line = slices.Insert(line, 0, m.ancestorAt(&made))
+		n, err = getInode(r, made.Ino)
+	}
+	return bounded(line), unlessNotFound(err)
+}
+
+// ancestorAt says what the call that has made a file has concerned.
+func (m *matcher) ancestorAt(made *fs.Origin) fs.Ancestor {
+	arrival := fs.Invocation{ID: made.Invocation, Trigger: made.Trigger, Event: fs.Event{Type: fs.EventArrive, Path: made.Path}}
+	return m.named(made.Trigger).ancestorOf(&arrival)
 }
 
 // began returns the first invocation of the work that an invocation continues.

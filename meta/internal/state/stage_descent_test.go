@@ -48,7 +48,7 @@ func TestCopiesOfRejectionsAreSwept(t *testing.T) {
 		}
 	}
 
-	keys, err := firstKeys(s.v, key1(nil, tagRejected, uint64(1)), tagEnd(tagRejected), 200)
+	keys, err := firstKeys(s.v, key1(nil, tagKept, uint64(1)), tagEnd(tagKept), 200)
 	s.must(err)
 	standing := 0
 	for _, k := range keys {

@@ -78,7 +78,7 @@ func (x *StageIndex) Update(r kv.Reader) (current bool, err error) {
 	}
 
 	end := c.NextInvocation
-	for _, tag := range []byte{tagInvocation, tagLetter, tagRejected} {
+	for _, tag := range []byte{tagInvocation, tagLetter, tagKept} {
 		left := stagePage
 		err := scan(r, key1(nil, tag, x.next), key1(nil, tag, end), false, func(k, v []byte) (bool, error) {
 			if left--; left < 0 {
@@ -112,7 +112,7 @@ func (x *StageIndex) forgetIfStale(r kv.Reader) error {
 }
 
 func (x *StageIndex) addStored(r kv.Reader, k, v []byte) error {
-	if k[0] != tagRejected {
+	if k[0] != tagKept {
 		var inv fs.Invocation
 		err := parse(k, v, inv.Decode)
 		x.add(&inv)
@@ -120,7 +120,7 @@ func (x *StageIndex) addStored(r kv.Reader, k, v []byte) error {
 		return err
 	}
 
-	var kept keptRejection
+	var kept keptEvent
 	if err := parse(k, v, kept.decode); err != nil {
 		return err
 	}

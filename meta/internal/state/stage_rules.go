@@ -118,7 +118,9 @@ func mayHaveTaken(r kv.Reader, a *fs.Ancestor) (bool, error) {
 
 // searchParts applies rule 1.
 func (s *stageSearch) searchParts() error {
-	s.parts = s.partsOfReader()
+	if err := s.findParts(); err != nil {
+		return err
+	}
 	concernsPart := func(e *Open) bool {
 		line := s.index.lineOf(&e.Invocation)
 
@@ -153,27 +155,29 @@ func isAbout(a *fs.Ancestor, p string) bool {
 	return Within(a.Path, p) || a.Reach == fs.ReachSome && Within(p, a.Path)
 }
 
-// partsOfReader returns the files and folders of the reader's unit, beginning with its head or its folder.
-// A folder of results also stands for the folders of the same name from whose files it descends:
-// /converted/d1 is not complete while /parts/d1 is being converted.
-func (s *stageSearch) partsOfReader() []string {
-	w := s.index.triggers.named(s.reader.Trigger)
+// findParts sets s.parts to the files and folders of the reader's unit, beginning with its head or
+// its folder. A folder of results also stands for the folders of the same name from whose files
+// these were made: /converted/d1 is not complete while /parts/d1 is being converted.
+func (s *stageSearch) findParts() error {
+	w, head := s.index.triggers.named(s.reader.Trigger), &s.reader.Event
 	unit := w.ancestorOf(&s.reader)
-	if unit.Reach != fs.ReachUnit {
+	if s.parts = nil; unit.Reach != fs.ReachUnit {
 		return nil
 	}
 
-	parts, head := []string{unit.Path}, &s.reader.Event
+	s.parts = []string{unit.Path}
 	if !head.IsFolderArrival() {
 		for _, n := range w.needs {
-			parts = append(parts, w.matePath(n, head.Path))
+			s.parts = append(s.parts, w.matePath(n, head.Path))
+		}
+		if !w.needsFolder {
+			return nil
 		}
 	}
-	if unit.Path == head.Path && !head.IsFolderArrival() {
-		return parts
-	}
 
-	for _, a := range s.reader.Descent {
+	// The event has no descent if a person has caused it.
+	sources, err := s.sourcesIn(unit.Path)
+	for _, a := range append(sources, s.reader.Descent...) {
 		folder := a.Path
 		if a.Reach == fs.ReachFile && folder != "" {
 			folder = dirOf(folder)
@@ -181,11 +185,38 @@ func (s *stageSearch) partsOfReader() []string {
 		for len(folder) > 1 && baseOf(folder) != baseOf(unit.Path) {
 			folder = dirOf(folder)
 		}
-		if len(folder) > 1 && !slices.Contains(parts, folder) {
-			parts = append(parts, folder)
+		if len(folder) > 1 && !slices.Contains(s.parts, folder) {
+			s.parts = append(s.parts, folder)
 		}
 	}
-	return parts
+	return err
+}
+
+// sampledEntries is how many entries sourcesIn examines. It runs for each result that a call opens.
+const sampledEntries = 16
+
+// sourcesIn returns the descent of one of the first results in or below a folder.
+func (s *stageSearch) sourcesIn(folder string) ([]fs.Ancestor, error) {
+	_, ino, err := entryAt(s.r, folder)
+	found := []fs.Ino{ino}
+	for i := 0; i < len(found) && ino != 0 && err == nil; i++ {
+		var n *inode
+		if n, err = getInode(s.r, found[i]); err != nil {
+			break
+		}
+		if !n.IsDir() && n.Origin.Path != "" && n.Origin.Trigger != s.reader.Trigger {
+			return traceDescent(s.r, &s.index.triggers, n)
+		}
+
+		if left := sampledEntries - len(found); n.IsDir() && left > 0 {
+			var list []fs.Dirent
+			list, err = names(s.r, n.Ino, "", min(left, sampledEntries/2))
+			for k := range list {
+				found = append(found, list[k].Attr.Ino)
+			}
+		}
+	}
+	return nil, err
 }
 
 // searchSources applies rule 2 to a result, and back through the stages to its sources.
@@ -199,11 +230,10 @@ func (s *stageSearch) searchSources(n *inode) error {
 		replaces := func(e *Open) bool {
 			p := e.Event.Path
 			isForSource := p == made.Path || e.Event.Type == fs.EventFolder && Within(made.Path, p)
-			return !isForSource || began(&e.Invocation) >= s.reader.ID || s.offer(e, true)
+			return !isForSource || e.State == fs.FileMissing || began(&e.Invocation) >= s.reader.ID || s.offer(e, true)
 		}
 		// The index has the event of a marker under its folder.
-		source := fs.Invocation{Event: fs.Event{Type: fs.EventArrive, Path: made.Path}}
-		indexed := s.index.triggers.named(made.Trigger).ancestorOf(&source).Path
+		indexed := s.index.triggers.ancestorAt(&made).Path
 		if more, err := s.index.search(s.r, made.Trigger, indexed, false, replaces); !more || err != nil {
 			return err
 		}

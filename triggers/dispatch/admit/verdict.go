@@ -79,6 +79,7 @@ type Verdict struct {
 	HalfWritten bool
 
 	Ready   bool // its rule has `ready`
+	IsUnit  bool // it is the first step for a unit
 	hidden  bool // the function's owner cannot look at its path
 	deleted bool // it is a postponed arrival, whose file has been deleted since
 	File    gate.File
@@ -158,7 +159,7 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 			return err
 		}
 	}
-	if isUnit && (len(spec.Needs) > 0 || e.IsFolderArrival()) {
+	if v.IsUnit = isUnit && (len(spec.Needs) > 0 || e.IsFolderArrival()); v.IsUnit {
 		if err := j.judgeUnit(ctx, t, spec, v); err != nil || v.Action != RunEvent {
 			return err
 		}

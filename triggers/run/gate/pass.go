@@ -14,6 +14,8 @@ type Pass struct {
 	HalfWritten []fs.InvocationID
 	// Stages is what the call asks before it reads a file, without Readers and Result.
 	Stages fs.StageQuery
+	// HasUnit says that the call also asks at its end.
+	HasUnit bool
 }
 
 // Covers reports whether a call with these reads has seen what was judged. A file that the call has
@@ -37,7 +39,7 @@ func (p *Pass) Covers(reads []fs.Pre) bool {
 	return true
 }
 
-// Append encodes the pass as two framed records. Release 0.10.0 reads and writes only the first.
+// Append encodes the pass as a framed record and a tail, which release 0.10.0 does not know.
 func (p *Pass) Append(b []byte) []byte {
 	b = fs.AppendRecord(b, func(b []byte) []byte {
 		b = fs.AppendBool(b, p.Ready)
@@ -48,7 +50,7 @@ func (p *Pass) Append(b []byte) []byte {
 		}
 		return b
 	})
-	return p.Stages.Append(b)
+	return fs.AppendBool(p.Stages.Append(b), p.HasUnit)
 }
 
 // Decode reads what Append wrote.
@@ -67,4 +69,5 @@ func (p *Pass) Decode(d *fs.Decoder) {
 		d.Err = r.Err
 	}
 	p.Stages.Decode(d)
+	p.HasUnit = d.Bool()
 }

@@ -30,6 +30,7 @@ type whole struct {
 	hideAfter int64
 	found     *gate.Obstacle
 
+	hasUnit bool
 	stages  fs.StageQuery   // without a Result
 	current map[fs.Ino]bool // the files for which it has found nothing to wait for
 }
@@ -41,7 +42,7 @@ func (h *Host) Admit(call []fs.Invocation, pass *gate.Pass) {
 	w.inodes = make(map[fs.Ino]bool)
 	w.paths = make(map[string]bool)
 
-	w.stages = pass.Stages
+	w.stages, w.hasUnit = pass.Stages, pass.HasUnit
 
 	for i := range call {
 		w.stages.Readers = append(w.stages.Readers, call[i].ID)
@@ -113,13 +114,30 @@ func (h *Host) checkCurrent(name string, a *fs.Attr) error {
 		return nil
 	}
 
-	q := w.stages
-	q.Result = a.Ino
-	// An error is an obstacle too, since the function might go on without the file.
-	if e, err := h.meta.Awaited(h.ctx, &q); e.ID != 0 || err != nil {
-		return w.stop(&gate.Obstacle{Path: name, Ino: a.Ino, Awaited: &e})
+	if o := h.awaited(a.Ino); o != nil {
+		o.Path = name
+		return w.stop(o)
 	}
 	put(&w.current, a.Ino, true)
+	return nil
+}
+
+// RecheckUnit is for the end of a run. If work on the parts of its unit has begun since the call
+// was admitted, the call may have missed a result, and gets an Obstacle.
+func (h *Host) RecheckUnit() {
+	if w := &h.whole; w.hasUnit && w.found == nil && len(w.stages.Upstream) > 0 {
+		w.found = h.awaited(0)
+	}
+}
+
+// awaited asks for fs.StageQuery.Result. An error is an obstacle too, since the function might go
+// on without the file.
+func (h *Host) awaited(result fs.Ino) *gate.Obstacle {
+	q := h.whole.stages
+	q.Result = result
+	if e, err := h.meta.Awaited(h.ctx, &q); e.ID != 0 || err != nil {
+		return &gate.Obstacle{Ino: result, Awaited: &e}
+	}
 	return nil
 }
 

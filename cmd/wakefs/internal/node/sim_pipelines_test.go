@@ -77,20 +77,24 @@ func (w *workshop) runPipelines() {
 			w.must("creating "+dir, errors.Join(err, syncAll(p.ctx, p.files)))
 		}
 	})
-	sumSource := w.saveStages(o.rng)
+	sources := w.saveStages(o.rng)
 	w.awaitIdle(o)
 
 	sent := make([][]consignment, 3)
 	for i := range sent {
 		w.startClients(1, func(rng *rand.Rand) { sent[i] = w.sendVersions(rng, fmt.Sprint("d", i)) })
 	}
-	w.startClients(1, func(rng *rand.Rand) { w.repeatStages(rng, sumSource) })
+	polish := sources["polish"]
+	w.startClients(1, func(rng *rand.Rand) { w.repeatStages(rng, sources) })
 	w.startClients(1, w.interruptLeaders)
 	w.clients.Wait()
 	w.awaitIdle(o)
 
 	for i := range sent {
 		w.judgeSummaries(fmt.Sprint("d", i), sent[i])
+		if sources["polish"] == polish { // an undo takes results away, and only a unit waits for those
+			w.judgePeek(fmt.Sprint("d", i), sent[i])
+		}
 	}
 	for _, x := range slices.Backward(w.allMachines()) {
 		x.stop()
@@ -100,21 +104,23 @@ func (w *workshop) runPipelines() {
 	w.passed = true
 }
 
-// saveStages saves the functions, of which some are confined. It returns the script of "sum".
-func (w *workshop) saveStages(rng *rand.Rand) string {
-	save := func(name, reads, writes string, directives ...string) string {
+// saveStages saves the functions, of which some are confined. It returns their scripts.
+func (w *workshop) saveStages(rng *rand.Rand) map[string]string {
+	sources := make(map[string]string)
+	save := func(name, reads, writes string, directives ...string) {
 		directives = append(directives, pick(rng, "concurrency 1", "concurrency 3", "order trigger"))
 		if rng.IntN(2) == 0 {
 			directives = append(directives, "allow read "+reads, "allow write "+writes)
 		}
-		return w.saveScript(rng, name, directives...)
+		sources[name] = w.saveScript(rng, name, directives...)
 	}
 	save("unpack", "/zips", "/parts", "on ready /zips/*")
 	save("convert", "/parts", "/mid", "on ready /parts/*/*.p", "attempts 4")
 	save("polish", "/mid", "/out", "on ready /mid/*/*.p", "attempts 4")
 	save("gather", "/out", "/state/gather", "on ready /out/*/", "settle 20ms")
 	save("peek", "/ask /out", "/state/peek", "on ready /ask/*")
-	return save("sum", "/parts /out", "/state/sum", "on ready /parts/*/done", "needs .")
+	save("sum", "/parts /out", "/state/sum", "on ready /parts/*/done", "needs .")
+	return sources
 }
 
 func (w *workshop) handleStage(c *wake.Context, e wake.Event) (err error) {
@@ -238,16 +244,17 @@ func (w *workshop) awaitBlame(rng *rand.Rand, delivery string, x consignment) {
 	})
 }
 
-// repeatStages runs passes over the parts, and undoes the summaries in order to make them again.
-func (w *workshop) repeatStages(rng *rand.Rand, sumSource string) {
+// repeatStages runs passes over the parts, and undoes a function's calls to make them again.
+func (w *workshop) repeatStages(rng *rand.Rand, sources map[string]string) {
 	o := operator{w.simulation, split(rng)}
 	for range rng.IntN(4) {
 		time.Sleep(upTo(rng, busyTime))
 		pass := pick(rng, admin.RunRequest{Trigger: "convert", Over: "/parts/*/*.p"}, admin.RunRequest{Trigger: "sum", Over: "/parts/*/done"})
-		undone, undoes := versionOf("sum", sumSource), rng.IntN(3) == 0
+		name, undoes := pick(rng, "sum", "polish"), rng.IntN(2) == 0
+		undone := versionOf(name, sources[name])
 		if undoes {
-			sumSource += "// corrected\n"
-			w.put(rng, "/triggers/sum.go", sumSource)
+			sources[name] += "// corrected\n"
+			w.put(rng, "/triggers/"+name+".go", sources[name])
 		}
 
 		w.until("a stage is repeated", func() error {
@@ -261,7 +268,7 @@ func (w *workshop) repeatStages(rng *rand.Rand, sumSource string) {
 
 			socket := admin.Dial(admin.Socket(p.dir))
 			defer socket.Close()
-			q := admin.UndoRequest{Trigger: "sum", Version: undone, Again: true}
+			q := admin.UndoRequest{Trigger: name, Version: undone, Again: true}
 			return admin.Undo.Each(p.ctx, socket, q, func(admin.UndoReport) error { return nil })
 		})
 	}
@@ -281,7 +288,10 @@ func (w *workshop) judgeSummaries(delivery string, sent []consignment) {
 			w.fatalf("%s of %s ends with the versions %q after %v", function, delivery, lines, sent)
 		}
 	}
+}
 
+func (w *workshop) judgePeek(delivery string, sent []consignment) {
+	last := sent[len(sent)-1]
 	if got, asked := w.read("/state/peek/" + delivery); asked && got != fmt.Sprint(last.version, " \n") {
 		w.fatalf("peek has read version %q of %s after %v", got, delivery, sent)
 	}

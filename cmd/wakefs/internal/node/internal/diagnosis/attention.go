@@ -153,7 +153,7 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 			"it goes on when the server is back; for details run", "function", "waiting", f.Name)
 	case w.Cause == wait.FailedStage:
 		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
-			"send that file again, retry or dismiss it; for all that wait, run", "function", "waiting", f.Name)
+			"correct that file, run it again or dismiss it; for all that wait, run", "function", "waiting", f.Name)
 	// Each upload that breaks off begins a new wait, and none of them ends by itself.
 	case f.Postponed < longPostponement.Seconds() && w.Cause != wait.UnfinishedFile:
 	case w.Cause == wait.UsedFile:
