@@ -12,10 +12,13 @@ import (
 // A FolderQuery selects files of one folder.
 type FolderQuery = state.FolderQuery
 
-// sharedQueueIndex serves all requests about folders.
+// sharedQueueIndex serves all requests about files and folders.
 type sharedQueueIndex struct {
 	sync.Mutex // held from before the snapshot, so that the index never sees an older one
 	index      state.QueueIndex
+	// stages is for snapshots. The dispatcher's is read while no Tx is accepted, which would be too
+	// long for all parts of a delivery.
+	stages state.StageIndex
 }
 
 // OutcomesOf visits the files of a trigger as they were at one moment; see state.OutcomesOf. visit
@@ -31,6 +34,19 @@ func (n *Node) OutcomesIn(ctx context.Context, q *FolderQuery, visit func(*fs.Ou
 	defer n.queued.Unlock()
 
 	return n.scanState(ctx, func(r kv.Reader) error { return state.OutcomesIn(r, &n.queued.index, q, visit) })
+}
+
+// EventsAt returns the newest events at a path; see state.QueueIndex.EventsAt. Further errors:
+// KindNotLeader, KindUnavailable.
+func (n *Node) EventsAt(ctx context.Context, path string) (list []fs.Invocation, err error) {
+	n.queued.Lock()
+	defer n.queued.Unlock()
+
+	err = n.scanState(ctx, func(r kv.Reader) error {
+		list, err = n.queued.index.EventsAt(r, path)
+		return err
+	})
+	return list, err
 }
 
 // AsideOf returns where the rejected files of a folder have gone; see state.AsideOf. Further

@@ -224,6 +224,10 @@ type (
 		Trigger string          `json:"trigger,omitempty"`
 		Limit   int             `json:"limit"`
 		After   fs.InvocationID `json:"after,omitempty"` // see Waiting.Next
+		// File selects only the newest events at this path, an event of each function that waits
+		// for the file, and the events with the IDs. Release 0.10.0 ignores both fields.
+		File RawPath           `json:"file,omitempty"`
+		IDs  []fs.InvocationID `json:"ids,omitempty"`
 	}
 	// Waiting is the response to "trigger.waiting".
 	Waiting struct {
@@ -391,6 +395,19 @@ type WaitRequest struct {
 	// below it. It then waits for no call.
 	File RawPath `json:"file,omitempty"`
 }
+
+// WaitEnd is the response to "trigger.wait". It is empty for a request with File.
+type WaitEnd struct {
+	// Failed counts the dead letters that no other wait had reported when this one began.
+	Failed int `json:"failed,omitempty"`
+	// Blocked counts the events that wait for another function until a person acts.
+	Blocked int `json:"blocked,omitempty"`
+	// Files has the first of both kinds.
+	Files []Outcome `json:"files,omitempty"`
+}
+
+// MaxWaitEndFiles limits WaitEnd.Files.
+const MaxWaitEndFiles = 10
 
 // RunRequest is the request of the stream "trigger.run", which returns one RunReport per line. The
 // last has Done set.

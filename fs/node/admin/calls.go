@@ -149,7 +149,7 @@ const (
 	RetryDrops      Method[RequeueRequest, uint64]                          = "trigger.retry-drops"
 	CancelCalls     Method[CancelRequest, int]                              = "trigger.cancel"
 	CancelPasses    Method[CancelPassesRequest, List[funcapi.PassProgress]] = "trigger.cancel-passes"
-	AwaitIdle       Method[WaitRequest, None]                               = "trigger.wait"
+	AwaitIdle       Method[WaitRequest, WaitEnd]                            = "trigger.wait"
 	PollWatch       Method[funcapi.WatchRequest, WatchAnswer]               = "watch"
 	ListWatches     Method[None, []Watch]                                   = "watch.list"
 )

@@ -140,17 +140,22 @@ func newTriggerWait() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "wait [NAME]", Short: "Wait until one function, or all, have no waiting or running events",
 		Long: `Wait until saved scripts are live or refused, and no event is waiting or running. Use it in
-scripts and tests before reading a function's results. Dead letters and events of disabled or
-missing functions do not count. A file that has been closed but is yet to arrive does, and so does
-an event that waits for an unreachable or busy server, or for another file. So do passes over files,
-and work in steps.
+scripts and tests before reading a function's results. Events of disabled or missing functions do
+not count. A file that has been closed but is yet to arrive does, and so does an event that waits
+for an unreachable or busy server, or for another file. So do passes over files, and work in steps.
+
+The command prints the reason and exits with 7 if an event has failed for good during the wait, or
+before it unless an earlier wait has reported that failure. A rejection is not a failure. The exit
+code is also 7 if all remaining events wait for a file that has failed or was rejected at another
+function.
 
 A file counts as still open if the kernel takes over two seconds to report its last close.
 
 With --file, wait only for the calls for the file that was sent to that path, wherever they have
-moved it, and even if they have removed it. The exit code is 0 only if the file is done. If it is
-rejected, has failed, or gets no call, the command prints the reason and exits with 7. This covers
-the functions with ready or arrive, and not the calls that the file's results cause.`,
+moved it, and even if they have removed it. This covers the functions with ready or arrive, and all
+calls that the file's results cause, through all stages. The exit code is 0 only if all of that is
+done. If a file is rejected, has failed, or gets no call, the command prints the reason and exits
+with 7. With NAME, only that function's call for the file counts.`,
 		Example: `  cp *.jpg mnt/photos/ && wakefs function wait thumbnail && ls mnt/photos/thumbs
   cp a.csv mnt/inbox/ && wakefs function wait --file mnt/inbox/a.csv && cat mnt/json/a.json`,
 		Args: args(cobra.MaximumNArgs(1)),
@@ -167,7 +172,7 @@ the functions with ready or arrive, and not the calls that the file's results ca
 			var reporting sync.WaitGroup
 			reporting.Go(func() { reportObstacles(ctx, cmd.ErrOrStderr(), q.Trigger) })
 			reporting.Go(func() { showPasses(ctx, q.Trigger) })
-			_, err := call(ctx, admin.AwaitIdle, q)
+			end, err := call(ctx, admin.AwaitIdle, q)
 			stop()
 			reporting.Wait()
 			if fs.KindOf(err) == fs.KindNotFound { // which names a missing script
@@ -179,7 +184,10 @@ the functions with ready or arrive, and not the calls that the file's results ca
 					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", unselectedText(&f))
 				}
 			}
-			return err
+			if err != nil {
+				return err
+			}
+			return reportWaitEnd(cmd.ErrOrStderr(), &end)
 		},
 	}
 	cmd.Flags().DurationVar(&q.Timeout, "timeout", q.Timeout, "give up after this time, with exit code 1")

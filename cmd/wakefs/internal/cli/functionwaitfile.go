@@ -23,8 +23,8 @@ const (
 	filePollShare = 10
 )
 
-// waitForFile returns when a file's calls have ended. Unless the file is done, it prints why to
-// out, and fails.
+// waitForFile returns when a file's calls have ended, and those that they have led to. Unless all
+// are done, it prints why to out, and fails.
 func waitForFile(ctx context.Context, out io.Writer, q admin.WaitRequest, name string) error {
 	at, err := locate(ctx, name)
 	if err != nil {
@@ -42,7 +42,7 @@ func waitForFile(ctx context.Context, out io.Writer, q admin.WaitRequest, name s
 			ofFunction(q.Trigger), readable(at.path))}
 	}
 	isDone := func(o outcome) bool { return o.FileState == fs.FileDone && !i.isInDoubt(o.Trigger) }
-	if len(slices.DeleteFunc(list, isDone)) == 0 {
+	if len(slices.DeleteFunc(list, isDone)) == 0 && i.descent.Unfinished == 0 {
 		_, err := call(ctx, admin.AwaitIdle, q) // again, so that every mount shows the results
 		return err
 	}
@@ -51,18 +51,25 @@ func waitForFile(ctx context.Context, out io.Writer, q admin.WaitRequest, name s
 		return err
 	}
 	list, _ = i.awaited(q.Trigger)
-	list = slices.DeleteFunc(list, isDone)
+	isLater := !slices.ContainsFunc(list, func(o outcome) bool { return !isDone(o) })
+	list = withStages(list, i.descent.Stages)
+	list = slices.DeleteFunc(list, func(o outcome) bool { return isDone(o) && !o.hasLaterStages() })
 	if err := printOutcomes(out, list); err != nil {
 		return err
 	}
-	if pending {
-		return fmt.Errorf("%s is still waiting after %v", readable(at.path), q.Timeout)
+
+	subject := readable(at.path)
+	if isLater {
+		subject = "a later stage of " + subject
 	}
-	if !slices.ContainsFunc(list, func(o outcome) bool { return o.FileState != fs.FileDone }) {
+	if pending {
+		return fmt.Errorf("%s is still waiting after %v", subject, q.Timeout)
+	}
+	if !isLater && !slices.ContainsFunc(list, func(o outcome) bool { return o.FileState != fs.FileDone }) {
 		return &exitError{exitAttention, fmt.Errorf("%s may not be done, since an earlier version has handled it; "+
 			"solve the function's problem, and ask again", readable(at.path))}
 	}
-	return &exitError{exitAttention, errors.New(readable(at.path) + " is not done")}
+	return &exitError{exitAttention, errors.New(subject + " is not done")}
 }
 
 // isInDoubt reports whether a function has a problem, and another version has made the file's call.
@@ -96,6 +103,12 @@ func awaitOutcomes(ctx context.Context, q admin.WaitRequest) (i *inquiry, pendin
 
 		_, pending = i.awaited(q.Trigger)
 		left := time.Until(deadline)
+		if q.Trigger == "" && (!pending || left <= 0) {
+			if err := i.followLast(ctx, left <= 0); err != nil {
+				return nil, false, err
+			}
+			pending = pending || i.descent.Pending
+		}
 		if !pending || left <= 0 {
 			return i, pending, nil
 		}
@@ -103,6 +116,16 @@ func awaitOutcomes(ctx context.Context, q admin.WaitRequest) (i *inquiry, pendin
 			return nil, false, err
 		}
 	}
+}
+
+// followLast sets the descent. While that is pending, it has no stages, except at a timeout.
+func (i *inquiry) followLast(ctx context.Context, isTimeout bool) (err error) {
+	q := admin.FollowRequest{Path: admin.RawPath(i.path), Probe: !isTimeout}
+	if i.descent, err = follow(ctx, q); err == nil && q.Probe && !i.descent.Pending {
+		q.Probe = false
+		i.descent, err = follow(ctx, q)
+	}
+	return err
 }
 
 // awaited returns the outcomes at one function, or at all with ready or arrive if name is empty.
@@ -121,8 +144,14 @@ func (i *inquiry) awaited(name string) (list []outcome, pending bool) {
 			list = append(list, o)
 			// The head of a lone mate may come hours later.
 			waits := o.FileState == fs.FileWaiting || o.Cause == fs.StrayLoneMate.Cause()
-			pending = pending || o.State == "running" || (waits && f.State == admin.StateLive)
+			waits = waits && i.isLive(f.Name) && !i.records[f.Name].Wait.IsBlocked(i.isLive)
+			pending = pending || o.State == "running" || waits
 		}
 	}
 	return list, pending
+}
+
+func (i *inquiry) isLive(name string) bool {
+	at := slices.IndexFunc(i.functions, isNamed(name))
+	return at >= 0 && i.functions[at].State == admin.StateLive
 }

@@ -32,7 +32,10 @@ system, as in a rule, or a path in a mount.
 
 The states are those of "function files". FILE may be the path to which a file was sent, even if
 the file has been moved or deleted since. It may also be any part of a unit, such as a mate. For
-events other than arrivals, this shows the last attempt in the function's log.`,
+events other than arrivals, this shows the last attempt in the function's log.
+
+Below each call are its results, and what other functions made of those, through all stages. Files
+that are done are counted, as far as history has their calls.`,
 		Example:           "  wakefs function why /inbox/people.csv\n  wakefs function why mnt/inbox/people.csv",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
@@ -45,18 +48,26 @@ events other than arrivals, this shows the last attempt in the function's log.`,
 			if err == nil {
 				err = i.explain(cmd.Context())
 			}
+			if err == nil {
+				i.descent, err = follow(cmd.Context(), admin.FollowRequest{Path: admin.RawPath(at.path)})
+			}
 			if err != nil {
 				return err
 			}
+
+			list := withStages(i.withLost(), i.descent.Stages)
 			if asJSON {
-				return printJSON(cmd.OutOrStdout(), i.withLost())
+				return printJSON(cmd.OutOrStdout(), list)
 			}
-			if len(i.outcomes()) == 0 {
+			if len(list) == 0 {
 				fmt.Fprintf(cmd.OutOrStdout(), "No function has a rule for %s; `wakefs function list` shows them. "+
 					"Upper and lower case differ in a rule.\n", readable(i.path))
 			}
-			if err := printOutcomes(cmd.OutOrStdout(), i.withLost()); err != nil {
+			if err := printOutcomes(cmd.OutOrStdout(), list); err != nil {
 				return err
+			}
+			if i.descent.Cut {
+				fmt.Fprintln(cmd.OutOrStdout(), "The file has led to more calls than these; ask about one of its results.")
 			}
 			return printMaker(cmd.Context(), cmd.OutOrStdout(), i.path)
 		},
@@ -78,6 +89,10 @@ type outcome struct {
 	Cause     fs.StateCause `json:"cause,omitempty"`
 	// Path is that of the file which has the state, if that has moved or is the head of the unit.
 	Path string `json:"path,omitempty"`
+	// Stages has the results of the call, and what has become of those.
+	Stages []admin.Stage `json:"stages,omitempty"`
+
+	depth int // of a line about a later stage
 }
 
 // label is the word that is printed for the state.
@@ -91,7 +106,10 @@ func (o *outcome) label() string {
 func printOutcomes(out io.Writer, list []outcome) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	for _, o := range list {
-		fmt.Fprintf(table, "%s\t%s\t%s\n", readable(o.Trigger), o.label(), strings.ReplaceAll(o.Reason, "\n", "\n\t\t"))
+		for _, row := range o.lines() {
+			name := strings.Repeat("  ", row.depth) + readable(row.Trigger)
+			fmt.Fprintf(table, "%s\t%s\t%s\n", name, row.label(), strings.ReplaceAll(row.Reason, "\n", "\n\t\t"))
+		}
 	}
 	return table.Flush()
 }
@@ -103,14 +121,15 @@ type inquiry struct {
 	records   map[string]admin.Outcome // by function, of those at which the file has a state
 	// lost has the versions that were overwritten at the path before their calls. The newest one is
 	// also the record of a function that has no other.
-	lost []admin.Outcome
+	lost    []admin.Outcome
+	descent admin.Descent
 
 	// These only explain the states.
 	waiting []admin.Invocation
 	traces  map[string]admin.Trace // by function, of those whose records say nothing
 }
 
-// whyLimit is how many waiting events are examined for the reason of a wait.
+// whyLimit bounds the waiting events that concern one file. Each function has up to three.
 const whyLimit = 10_000
 
 // inquire asks for the states of the file that was sent to a path from the root of the file system.
@@ -142,9 +161,15 @@ func isNamed(name string) func(admin.Function) bool {
 	return func(f admin.Function) bool { return f.Name == name }
 }
 
-// explain collects the waiting events, and the traces of a file that has no record.
+// explain collects the waiting events that concern the file, and its traces if it has no record.
 func (i *inquiry) explain(ctx context.Context) error {
-	list, err := admin.ReadWaiting(admin.WaitingRequest{Limit: whyLimit}, caller(ctx, admin.ListWaiting))
+	q := admin.WaitingRequest{File: admin.RawPath(i.path), Limit: whyLimit}
+	for _, o := range i.records {
+		if o.State == fs.FileWaiting && o.Invocation != 0 {
+			q.IDs = append(q.IDs, o.Invocation)
+		}
+	}
+	list, err := admin.ReadWaiting(q, caller(ctx, admin.ListWaiting))
 	if err != nil {
 		return err
 	}
@@ -394,8 +419,6 @@ func (i *inquiry) loggedOutcome(f *admin.Function) outcome {
 	switch {
 	case f.Version == "":
 		out.Reason = "no save of the function was ever live: " + f.Refused
-	case f.Backlog > 0 && len(i.waiting) == whyLimit:
-		out.Reason += fmt.Sprintf("; it may be among the %d events that wait", f.Backlog)
 	case !trace.Complete && i.traces != nil:
 		out.Reason += ", but " + reachText(&trace)
 	}

@@ -136,7 +136,7 @@ with effects that happen exactly once.
 Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node responds, 4 damage was found,
 5 this node was removed from the cluster, or fenced because its metadata is outdated,
 6 a dry run of function apply found differences, 7 a person is needed, as --check or
-function wait --file has found.`,
+function wait has found.`,
 		SilenceUsage: true, SilenceErrors: true,
 		Version: versionText(),
 	}

@@ -205,6 +205,7 @@ func (s *Server) calls() map[string]call {
 	serveOnLeader(r, admin.ShowCall, s.undo.callChanges)
 	serveOnLeader(r, admin.TraceFile, s.undo.trace)
 	serveOnLeader(r, admin.ShowFolder, s.files.folder)
+	serveOnLeader(r, admin.FollowFile, s.files.follow)
 	serveOnLeader(r, admin.ListAside, s.files.aside)
 	serveOnLeader(r, admin.DismissRejections, s.files.dismiss)
 	serveOnLeader(r, admin.DismissFile, s.files.dismissFile)

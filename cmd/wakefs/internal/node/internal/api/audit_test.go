@@ -15,7 +15,7 @@ var unlogged = strings.Fields(`
 	node.list offsite.fetch offsite.status offsite.sync s3.key.list secret.list snapshot.list
 	status token.list traffic trigger.accounts trigger.activity trigger.applied trigger.dead
 	trigger.list trigger.logs trigger.logs.own trigger.recent trigger.show trigger.stage
-	trigger.aside trigger.files trigger.folder trigger.trace trigger.trace.own
+	trigger.aside trigger.files trigger.folder trigger.follow trigger.trace trigger.trace.own
 	trigger.retry-drops trigger.rollback-drops
 	trigger.try trigger.wait trigger.waiting undo.call undo.versions user.list watch watch.list
 	watch.dead`)

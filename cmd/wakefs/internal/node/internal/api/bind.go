@@ -131,6 +131,7 @@ func (s *Server) Bind(p Parts) {
 		activity: new(activity.Record), held: p.Meta.HeldFiles, installing: new(nameLocks), leading: p.Functions.Leading,
 		strayNotes: p.Meta.Strays, rejectionsStand: p.Meta.RejectionsStand, recalls: new(recallCache),
 		secrets: p.Functions.Secrets, grants: p.Grants, inheritance: new(inheritance),
+		reported: new(reportedLetters), eventsAt: p.Meta.EventsAt,
 		awaitCaches: p.Meta.AwaitCaches, staged: &stagedBuilds{memory: p.SpareMemory},
 		installer: install.Installer{
 			Meta: p.Session, Stripes: p.Files.Stripes(), Clock: p.Clock, Owner: p.User, Inlined: p.Janitor.QueuePacking,

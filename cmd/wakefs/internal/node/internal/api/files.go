@@ -57,7 +57,7 @@ func (l *live) complete(o *fs.Outcome) bool {
 	return o.State != ""
 }
 
-func (h *fileHandlers) describe(from *fs.Outcome, underway map[fs.InvocationID]dispatch.Underway) admin.Outcome {
+func describeOutcome(from *fs.Outcome, underway map[fs.InvocationID]dispatch.Underway) admin.Outcome {
 	o := admin.OutcomeOf(from)
 	_, isUnderway := underway[o.Invocation]
 	o.Running = isUnderway && o.State == fs.FileWaiting
@@ -136,7 +136,7 @@ func (h *fileHandlers) list(ctx context.Context, req []byte, w io.Writer) error 
 			r.UnknownOutside++
 		}
 		if q.All || o.State.NeedsPerson() || o.Cause == fs.CauseHalfWritten {
-			r.Files = append(r.Files, h.describe(o, underway))
+			r.Files = append(r.Files, describeOutcome(o, underway))
 		}
 		if len(r.Files) < listedAtOnce && seen%countedAtOnce != 0 {
 			return nil

@@ -80,7 +80,7 @@ func (l *folderList) add(o *fs.Outcome) error {
 }
 
 func (l *folderList) describe(from *fs.Outcome) admin.Outcome {
-	o := l.h.describe(from, l.underway)
+	o := describeOutcome(from, l.underway)
 	if len(l.q.Names) == 1 && o.State == fs.FileWaiting && from.Event != nil && !o.Running {
 		o.Wait = l.h.triggers.dispatcher().WaitsOf(from.Event)[0].Reason
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -105,6 +106,8 @@ func (h *triggerHandlers) requeueSome(ctx context.Context, q admin.RequeueReques
 				"event %d is still queued, and is not postponed, so it needs no retry; see `wakefs function waiting`", id)
 		}
 	}
+
+	h.reported.retried(q.Trigger, q.IDs...)
 	res, err := h.propose(ctx, &fs.Requeue{IDs: q.IDs, Drop: q.Drop, Skip: fs.SkipByPerson})
 	return res.ID, err
 }
@@ -128,6 +131,9 @@ func (h *triggerHandlers) requeueDead(ctx context.Context, q admin.RequeueReques
 		for _, letter := range invocations(dead) {
 			if q.Drop || !letter.Unfinished() {
 				op.IDs = append(op.IDs, letter.ID)
+			}
+			if !letter.Unfinished() && !letter.Lost() {
+				h.reported.retried(letter.Trigger, letter.ID)
 			}
 		}
 		if len(op.IDs) == 0 {
@@ -163,6 +169,13 @@ func (h *triggerHandlers) triggerWaiting(ctx context.Context, q admin.WaitingReq
 	read := func(after fs.InvocationID, n int) ([]fs.Invocation, error) {
 		return h.session.Waiting(ctx, q.Trigger, after, n, false)
 	}
+	var err error
+	if q.File != "" {
+		if read, err = h.readerOfFile(ctx, &q); err != nil {
+			return l, err
+		}
+	}
+
 	d := h.dispatcher()
 	underway := d.Underway()
 	l.Unrunnable = make(map[string]string)
@@ -181,7 +194,6 @@ func (h *triggerHandlers) triggerWaiting(ctx context.Context, q admin.WaitingReq
 		return true
 	}
 
-	var err error
 	l.Invocations, l.Next, err = pageOfEvents(q.After, min(max(q.Limit, 1), maxWaiting), read, describe)
 	maps.DeleteFunc(l.Unrunnable, func(_, why string) bool { return why == "" })
 	return l, err
@@ -226,30 +238,52 @@ func (h *triggerHandlers) cancelPasses(ctx context.Context, q admin.CancelPasses
 const maxWaiting = 10_000
 
 // triggerWait returns when the functions are idle, and every mount shows their results.
-func (h *triggerHandlers) triggerWait(ctx context.Context, q admin.WaitRequest) (none struct{}, err error) {
+func (h *triggerHandlers) triggerWait(ctx context.Context, q admin.WaitRequest) (end admin.WaitEnd, err error) {
+	began := h.reported.now()
 	if err := h.dispatcher().ReviewUnfinished(ctx); err != nil {
-		return none, err
+		return end, err
 	}
-	err = h.awaitIdle(ctx, q)
+	// A person may just have retried or dismissed what an event waits for.
+	if err := h.dispatcher().ReviewStages(ctx, math.MaxInt); err != nil {
+		return end, err
+	}
+	if err := h.awaitIdle(ctx, q, &end); err != nil {
+		return end, err
+	}
+	if err := h.awaitCaches(ctx); err != nil || q.File != "" {
+		return end, err
+	}
+
+	list, err := h.functions(ctx)
 	if err != nil {
-		return none, err
+		return end, err
 	}
-	return none, h.awaitCaches(ctx)
+	h.reported.keepOnly(list)
+	for i := 0; i < len(list) && err == nil; i++ {
+		if t := &list[i]; q.Trigger == "" || t.Name == q.Trigger {
+			err = h.addFailures(ctx, &end, t, began)
+		}
+	}
+	return end, err
 }
 
 // waitEvery is the polling interval of awaitIdle.
 const waitEvery = 20 * time.Millisecond
 
 // awaitIdle returns when two consecutive polls find no work. One is not enough, because a
-// function's output may wake another function.
-func (h *triggerHandlers) awaitIdle(ctx context.Context, q admin.WaitRequest) (err error) {
+// function's output may wake another function. It leaves the blocked events in end.
+func (h *triggerHandlers) awaitIdle(ctx context.Context, q admin.WaitRequest, end *admin.WaitEnd) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, q.Timeout)
 	defer cancel()
 	var busy string
 	closing := closingFiles{}
 	for idle := 0; idle < 2; {
 		var now string
-		now, err = h.busyWith(ctx, &q, closing)
+		*end = admin.WaitEnd{}
+		now, err = h.busyWith(ctx, &q, closing, end)
+		if err == nil && now == "" && end.Blocked > 0 { // the next poll must not find an outdated reason
+			err = h.dispatcher().ReviewStages(ctx, math.MaxInt)
+		}
 		// A timeout names the last work, also if it interrupts a poll or follows an idle one.
 		if now != "" && (err == nil || busy == "") {
 			busy = now
@@ -272,8 +306,10 @@ func (h *triggerHandlers) awaitIdle(ctx context.Context, q admin.WaitRequest) (e
 	return nil
 }
 
-// busyWith describes the remaining work, or returns "" if there is none.
-func (h *triggerHandlers) busyWith(ctx context.Context, q *admin.WaitRequest, closing closingFiles) (string, error) {
+// busyWith describes the remaining work, or returns "" if there is none. It adds the events of a
+// function to end instead if all of them are blocked.
+func (h *triggerHandlers) busyWith(ctx context.Context, q *admin.WaitRequest, closing closingFiles, end *admin.WaitEnd,
+) (string, error) {
 	name, file := q.Trigger, string(q.File)
 	if err := h.deployer().Settled(ctx); err != nil {
 		return "scripts in " + deploy.Dir, err
@@ -299,6 +335,7 @@ func (h *triggerHandlers) busyWith(ctx context.Context, q *admin.WaitRequest, cl
 		return "", err
 	}
 	var busy []string
+	running := h.dispatcher().Running()
 	for i := range list {
 		t := &list[i]
 		if name != "" && t.Name != name || functionState(t) != admin.StateLive {
@@ -317,7 +354,13 @@ func (h *triggerHandlers) busyWith(ctx context.Context, q *admin.WaitRequest, cl
 		for i := range passes {
 			busy = append(busy, fmt.Sprintf("a pass of %s (%s)", t.Name, admin.PassText(&passes[i])))
 		}
-		if t.Stats.Backlog > 0 {
+		blocked := false
+		if t.Stats.Backlog > 0 && running[t.Name] == 0 {
+			if blocked, err = h.addBlocked(ctx, end, t.Name, list); err != nil {
+				return "", err
+			}
+		}
+		if t.Stats.Backlog > 0 && !blocked {
 			why, err := h.whyBusy(ctx, t.Name)
 			if err != nil {
 				return "", err

@@ -244,6 +244,9 @@ func (m *stateRun) queue(ctx context.Context, files []rerun) error {
 	tx := &fs.Tx{Time: m.h.clock()}
 	for _, f := range files {
 		tx.Pre, tx.Ops = append(tx.Pre, f.pre), append(tx.Ops, f.op)
+		if retry, ok := f.op.(*fs.Requeue); ok {
+			m.h.reported.retried(m.t.Name, retry.IDs...)
+		}
 	}
 
 	res, err := m.h.session.Propose(ctx, tx, fs.Committed)

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/wire"
@@ -64,16 +63,11 @@ func (h *logHandlers) traceAll(ctx context.Context, q admin.TraceRequest) (funca
 
 // deadLetterOf returns a function's newest dead letter for a path, or nil.
 func (h *triggerHandlers) deadLetterOf(ctx context.Context, name, path string) (found *admin.Invocation, err error) {
-	for after := fs.InvocationID(0); ; {
-		chunk, err := h.session.DeadLetters(ctx, name, after, queueChunk)
-		for _, letter := range chunk {
-			after = letter.ID
-			if letter.Event.Path == path {
-				found = &admin.Invocation{Invocation: letter}
-			}
-		}
-		if err != nil || len(chunk) < queueChunk {
-			return found, err
+	list, err := h.eventsAt(ctx, path)
+	for i := range list {
+		if list[i].Dead && list[i].Trigger == name {
+			found = &admin.Invocation{Invocation: list[i]}
 		}
 	}
+	return found, err
 }

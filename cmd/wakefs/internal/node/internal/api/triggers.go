@@ -46,9 +46,12 @@ type triggerHandlers struct {
 	awaitCaches func(context.Context) error // see meta.Node.AwaitCaches
 	inheritance *inheritance
 	recalls     *recallCache
+	reported    *reportedLetters
 	strayNotes  func(trigger string, limit int) (map[string][]byte, error)
 
 	rejectionsStand func(trigger string) (bool, error) // see meta.Node.RejectionsStand
+
+	eventsAt func(ctx context.Context, path string) ([]fs.Invocation, error) // see meta.Node.EventsAt
 }
 
 // functions returns all registrations except watches. One that has never been live gets the owner
