@@ -34,6 +34,7 @@ type fileData struct {
 	Unreadable error
 
 	Results      []fileResult // the most urgent first
+	StagesCut    bool         // their later stages are too many to show
 	Move         *fileMove    // nil unless it is Gone
 	Provenance   []fileEvent  // newest first
 	NoProvenance error

@@ -20,6 +20,8 @@ type fileResult struct {
 	fileOutcome
 	Wrote []string // those that the user may read
 	More  bool
+
+	Stages []stageRow // what has become of them
 }
 
 // A fileMove says that a function has moved a file away.
@@ -48,7 +50,7 @@ func (d *fileData) addResults(r *request, p string) error {
 		}
 		d.Results[len(d.Results)-1].addWritten(r, changes)
 	}
-	return nil
+	return d.addStages(r, p)
 }
 
 func (res *fileResult) addWritten(r *request, changes []admin.PathChange) {

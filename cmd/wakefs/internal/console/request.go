@@ -29,6 +29,7 @@ type request struct {
 	memory struct {
 		folder  *folderStates // nil outside a stream
 		changes map[fs.InvocationID][]admin.PathChange
+		descent lastDescent
 	}
 }
 
