@@ -130,7 +130,7 @@ func TestScreenshots(t *testing.T) {
 	n.deploy("checked", checked)
 	n.write("home/in/report.pdf", "")
 	n.write("triggers/csv2json.go", "package csv2json\n\nfunc Handle(\n")
-	n.ok("function", "wait")
+	n.awaitFunctions(true)
 	b.open("/functions/checked/edit")
 	b.fill("#text", strings.Replace(checked, "e.Name", "e.Nome", 1))
 	b.click("#save", "")

@@ -178,7 +178,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		n.write("odd/"+markup+"/"+name, script+markup)
 	}
 	n.ok("snapshot", "add", markup)
-	n.ok("function", "wait", "echo")
+	n.exits(exitAttention, "wait echo", "2 events have failed")
 	clean := func(text string) {
 		n.t.Helper()
 		b.see("main, dialog", text)

@@ -466,6 +466,7 @@ func TestTransfersOfAnOrdinaryUser(t *testing.T) {
 	}
 
 	n.script("(umask 333; echo -n a > mnt/results/read-only); (umask 077; echo b > mnt/results/private)")
+	n.awaitFunctions(true)
 	transfer{n, "fetch"}.twice()
 	transfer{n, "fetch"}.twice()
 	if got := n.script("stat -c '%%u %%a' mnt/inbox/read-only mnt/state/*"); got != "1500 644\n1500 700\n1500 700" {

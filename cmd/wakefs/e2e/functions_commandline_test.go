@@ -35,7 +35,7 @@ func TestCommandLine(t *testing.T) {
 			done
 			mkdir -p twin/out/sub && rm -rf "twin/out/$stem"
 			LABEL=x TOKEN=open-sesame ./pair.sh "twin/in/${stem}"_R{1,2}.fq "twin/out/$stem" twin/out/all.txt >"twin/out/$stem.n"`, stem, i)
-		n.ok("function", "wait")
+		n.awaitFunctions(i == 3)
 	}
 	n.shows("function dead", `does not replace the earlier result "/out/a"`)
 	n.script("grep -x 0 mnt/out/a/both && rm -r mnt/out/a")

@@ -164,7 +164,7 @@ func TestWorkInSteps(t *testing.T) {
 	n.expect("cursors/short", strings.Repeat("x", 30))
 
 	n.wantOutput("1 canceled", "function", "cancel", "paging")
-	n.ok("function", "wait")
+	n.awaitFunctions(true)
 	if f := n.triggers()["paging"]; f.Done != 1 || f.Dead != 1 || len(f.Stepping) > 0 {
 		t.Errorf("%+v", f)
 	}

@@ -204,7 +204,7 @@ func TestLostVersionNeedsAPerson(t *testing.T) {
 		printf l >in/log && printf og >>in/log && printf saved >in/s.part && mv in/s.part in/s`)
 	n.ok("function", "enable", "book")
 	n.ok("function", "enable", "copy")
-	n.ok("function", "wait")
+	n.awaitFunctions(true)
 
 	n.exits(exitOK, "files copy --check")
 	n.says(exitAttention, []string{"status", "--check"}, "book has missed 2 files")

@@ -65,7 +65,7 @@ func TestWhyWithoutTheLog(t *testing.T) {
 	for _, name := range []string{"good", "silent", "bad", "worse"} {
 		n.write("in/"+name, "x")
 	}
-	n.ok("function", "wait")
+	n.awaitFunctions(true)
 	n.shows("function why /in/old", "wakefs function run book")
 	if out, stderr, _ := n.run("function", "dead", "-n", "1"); strings.Count(out, "#") != 1 || !strings.Contains(stderr, "more") {
 		t.Errorf("one of two dead letters:\n%s%s", out, stderr)

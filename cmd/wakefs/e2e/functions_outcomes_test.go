@@ -63,6 +63,7 @@ func TestFilesJourney(t *testing.T) {
 		"/in/old": fs.FileUnknown, "/filed": fs.FileDone, "/in/bad \xff": fs.FileRejected, "/in/fail": fs.FileFailed,
 		"/in/tray/lost": fs.FileMissing, "/in/open": fs.FileWaiting,
 	}
+	n.awaitFunctions(true)
 	n.wantStates("sorter", want)
 	n.exits(exitAttention, "files sorter --check", `rejected  "/in/bad \xff"`, "this is no table", "failed    /in/fail",
 		"wakefs function retry sorter ", "wakefs function run sorter --missing", "3 files need attention",
@@ -154,13 +155,13 @@ func TestFilesNamesOtherDeadLetters(t *testing.T) {
 	n := startNode(t)
 	n.deploy("f", handler("//wake:on arrive,remove /in/*\n//wake:attempts 1", `return c.Remove("/nothing")`))
 	n.write("in/a", "")
-	n.ok("function", "wait")
+	n.awaitFunctions(true)
 	if _, stderr, _ := n.run("function", "files", "f"); stderr != "" {
 		t.Errorf("with a failed file: %s", stderr)
 	}
 
 	n.must(os.Remove(n.path("in/a")))
-	n.ok("function", "wait")
+	n.awaitFunctions(true)
 	if _, stderr, _ := n.run("function", "files", "f"); !strings.Contains(stderr, "see `wakefs function dead f") {
 		t.Errorf("with a failed removal: %q", stderr)
 	}
@@ -207,7 +208,7 @@ func TestCheckCoversTheFunction(t *testing.T) {
 	}
 	n.must(os.Remove(n.path("b/x")))
 	n.must(os.Remove(n.path("triggers/lost.go")))
-	n.ok("function", "wait")
+	n.awaitFunctions(true)
 
 	n.exits(exitAttention, "files lost --check", "its script is missing")
 	n.exits(exitAttention, "files dead --check", "1 dead letter")
@@ -325,7 +326,7 @@ func TestRunningFilesByTheirState(t *testing.T) {
 	for _, name := range []string{"aside", "bad", "deleted", "fails", "good", "ignored", "spam"} {
 		n.write("in/acme/"+name, "x")
 	}
-	n.ok("function", "wait")
+	n.awaitFunctions(true)
 
 	n.must(os.Remove(n.path("in/acme/deleted")))
 	n.exits(exitOK, "dismiss book /in/acme/spam /in/acme/good", "dismissed /in/acme/spam", "good is done")

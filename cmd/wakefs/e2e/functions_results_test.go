@@ -118,9 +118,10 @@ func TestTwoFilesOneResult(t *testing.T) {
 		return c.WriteFile("/OUT/"+e.Name, data)`
 	n.deploy("flat", handler("//wake:on ready /in/**", strings.ReplaceAll(body, "OUT", "flat")))
 	n.deploy("newest", handler("//wake:on ready /in/**\n//wake:overwrite /newest", strings.ReplaceAll(body, "OUT", "newest")))
+	const collides = "echo june >in/june/report.txt"
 	step := func(line string) {
 		n.script("cd mnt; mkdir -p in/may in/june; %s", line)
-		n.ok("function", "wait")
+		n.awaitFunctions(line == collides)
 	}
 
 	step("echo may >in/may/report.txt; echo other >in/other.txt")
@@ -128,7 +129,7 @@ func TestTwoFilesOneResult(t *testing.T) {
 	step("mv in/may in/05")
 	n.expect("flat/report.txt", "corrected\n")
 
-	step("echo june >in/june/report.txt")
+	step(collides)
 	n.wantStates("flat", fileStates{"/in/other.txt": fs.FileDone, "/in/05/report.txt": fs.FileDone, "/in/june/report.txt": fs.FileFailed})
 	n.shows("function files flat", `is the result of "/in/05/report.txt"`, "//wake:overwrite /flat")
 	n.expect("flat/report.txt", "corrected\n")
@@ -143,7 +144,7 @@ func TestMoveReplacesNoOtherFile(t *testing.T) {
 	n.deploy("archive", handler("//wake:on ready /in/**", `return c.Rename(e.Path, "/archive/"+e.Name)`))
 	for _, file := range [][2]string{{"may", "draft"}, {"may", "may"}, {"june", "june"}} {
 		n.write("in/"+file[0]+"/report.txt", file[1])
-		n.ok("function", "wait")
+		n.awaitFunctions(file[0] == "june")
 	}
 
 	n.expect("archive/report.txt", "may")

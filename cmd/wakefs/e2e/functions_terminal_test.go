@@ -127,7 +127,7 @@ func TestHabitsOfScripts(t *testing.T) {
 		deploy(h.flags)
 
 		n.write(name+"/in/a.txt", "a\n")
-		n.ok("function", "wait")
+		n.awaitFunctions(h.advice != "")
 		dead := n.ok("function", "dead", name)
 		if strings.Contains(dead, "No dead letters") != (h.advice == "") || !strings.Contains(dead, h.advice) {
 			t.Errorf("%s: want the advice %q:\n%s", h.name, h.advice, dead)
@@ -173,8 +173,11 @@ func TestSendersCodeDoesNotRun(t *testing.T) {
 		}
 		saveFiles(t, n.dir, map[string]string{name + "/home/job/run.sh": tt.script + "\n", name + "/home/job/helper.py": "\n"})
 		n.inTerminal(name, `wakefs function new $f --in /$f/in --out /$f/out --write /ran -- `+tt.command+`
-			cp -r $f $top/mnt/triggers/; wakefs function wait; cd $top/mnt; mkdir -p $f/in; ln -s ../state/$f $f/state
-			for zip in 1 2; do cp ../$zip.zip $f/in; wakefs function wait; done`)
+			cp -r $f $top/mnt/triggers/; wakefs function wait; cd $top/mnt; mkdir -p $f/in; ln -s ../state/$f $f/state`)
+		n.script("cp 1.zip mnt/%s/in", name)
+		n.awaitFunctions(false)
+		n.script("cp 2.zip mnt/%s/in", name)
+		n.awaitFunctions(tt.dead != "")
 
 		dead := n.ok("function", "dead", name)
 		if tt.dead == "" {
@@ -235,7 +238,7 @@ func TestRefusalsFailTheCall(t *testing.T) {
 		n.write(fmt.Sprint("shop/in/", i), line)
 	}
 	n.write("shop/in/harmless", `mkdir /ref/__pycache__; cat /none; ls /; ln -s "$1" /shop/out/a || echo done >/shop/out/a`)
-	n.ok("function", "wait")
+	n.awaitFunctions(true)
 
 	n.prints("cat shop/out/a", "done\n")
 	n.exits(exitOK, "dead", slices.Collect(maps.Values(failures))...)

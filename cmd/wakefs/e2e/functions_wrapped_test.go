@@ -84,7 +84,7 @@ func scriptAsInATerminal(t *testing.T, order string, flags ...string) {
 
 	// A subfolder must not split the index unnoticed.
 	n.write("New Orders/sub/13.txt", "order 13\n")
-	n.ok("function", "wait")
+	n.awaitFunctions(true)
 	n.exits(exitOK, "dead", "writes index.csv", "wakefs function set number Subfolders=flat")
 	n.exits(exitOK, "set number Subfolders=flat")
 	n.exits(exitOK, "retry number")

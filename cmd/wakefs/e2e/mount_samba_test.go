@@ -159,7 +159,7 @@ func TestSambaPlaceholders(t *testing.T) {
 	d.connect().do(`close(create("marker"))`)
 	k.expect("marker", "")
 
-	k.ok("function", "wait")
+	k.awaitFunctions(true)
 	if f := k.triggers()["publish"]; f.Done != 4 {
 		t.Errorf("%d calls are done, want one for each content and one for the marker", f.Done)
 	}
@@ -188,7 +188,7 @@ func TestSambaWriteAfterClose(t *testing.T) {
 	n.deployPublish()
 
 	produce(t, "", "python3", "-c", lateWriter, n.path(watched, "late"))
-	n.ok("function", "wait")
+	n.awaitFunctions(true)
 	if _, err := os.Stat(n.path("late")); err == nil {
 		t.Fatal("the late write has made the file whole")
 	}

@@ -50,7 +50,7 @@ func TestNamesDoNotControlTheTerminal(t *testing.T) {
 	n.ok("watch", "--name", "json", "--once")
 	n.write(good, "x")
 	n.write(bad, "xx")
-	n.ok("function", "wait")
+	n.awaitFunctions(true)
 	n.ok("function", "disable", name)
 	n.write(good+"2", "x")
 

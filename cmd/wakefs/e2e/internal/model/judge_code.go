@@ -87,7 +87,7 @@ var codeKinds = []kind{{"code", 1, func(c *chooser) []step {
 
 // judgeCode wakes the script, if there is one, and removes it.
 func (w *world) judgeCode(how string) error {
-	_, err := w.wakefs("function", "wait")
+	err := w.awaitIdle("")
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (w *world) judgeCode(how string) error {
 	if err != nil {
 		return err
 	}
-	_, err = w.wakefs("function", "wait")
+	err = w.awaitIdle("")
 	if err != nil {
 		return err
 	}

@@ -83,7 +83,7 @@ func (f confinement) save(w *world, read, write string) (version string, err err
 	if err != nil || !saved.ok {
 		return "", errors.Join(err, fmt.Errorf("saving the confined agent %v", saved))
 	}
-	_, err = w.wakefs("function", "wait", name)
+	err = w.awaitIdle(name)
 	if err != nil {
 		return "", err
 	}

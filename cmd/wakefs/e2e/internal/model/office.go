@@ -209,7 +209,7 @@ func (m *Model) acceptInvitation(browser *http.Client, added *admin.User) error 
 // awaitFunction returns when a user's function has nothing left to do, and all mounts show that.
 func (w *world) awaitFunction(u *user) error { return w.awaitIdle(u.name) }
 
-// awaitIdle waits until a function has handled its events.
+// awaitIdle waits until a function has handled its events, or all have if the name is empty.
 func (w *world) awaitIdle(function string) error {
 	q := admin.WaitRequest{Trigger: function, Timeout: w.timeout}
 	_, err := admin.Call[struct{}](context.Background(), w.node, "trigger.wait", q)
