@@ -52,6 +52,8 @@ type HandledFolder struct {
 	Ino   Ino
 	Taken bool   // the call has moved or removed the folder
 	Slot  uint64 // its place in the ring that bounds these records
+	// Next is the last event of its marker since that call, or 0. No part is late while that waits.
+	Next InvocationID
 }
 
 // HandledNote names the note of a HandledFolder. With an empty path, it is the prefix of all such
@@ -63,14 +65,18 @@ func (h *HandledFolder) Append(b []byte) []byte {
 	return AppendRecord(b, func(b []byte) []byte {
 		b = AppendUint(b, h.Ino)
 		b = AppendBool(b, h.Taken)
-		return AppendUint(b, h.Slot)
+		b = AppendUint(b, h.Slot)
+		if h.Next == 0 {
+			return b
+		}
+		return AppendUint(b, h.Next)
 	})
 }
 
 // Decode reads what Append wrote.
 func (h *HandledFolder) Decode(d *Decoder) {
 	r := d.Record()
-	*h = HandledFolder{Ino: Ino(r.Uint()), Taken: r.Bool(), Slot: r.Uint()}
+	*h = HandledFolder{Ino: Ino(r.Uint()), Taken: r.Bool(), Slot: r.Uint(), Next: InvocationID(r.Uint())}
 	d.join(&r)
 }
 

@@ -250,6 +250,22 @@ func TestUnitIsCheckedAgainAfterItsCall(t *testing.T) {
 	})
 }
 
+func TestPartsOfWaitingMarkerAreNotLate(t *testing.T) {
+	onPipeline(t, nil, func(t *testing.T, s *stage) {
+		s.send("d1", "1", "2")
+		s.wantCollected("12")
+
+		s.send("d1", "3", "bad")
+		s.Write("/parts/d1/c.p", "5")
+		s.wantCollected("12")
+		for _, part := range []string{"/parts/d1/a.p", "/parts/d1/c.p"} {
+			if note, err := s.Meta.Note(t.Context(), fs.StrayNote("sum", part)); note != nil || err != nil {
+				t.Errorf("%s is late: %v", part, err)
+			}
+		}
+	})
+}
+
 func TestPassOfFormerLeaderGoesOn(t *testing.T) {
 	onStage(t, takesASecond, func(t *testing.T, s *stage) {
 		s.oldFiles("/f", 3)

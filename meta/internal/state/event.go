@@ -390,5 +390,5 @@ func (ev *txEvents) enqueue(w *subscriber, e *event) error {
 	}
 	ev.queue.addPending(&inv, s)
 	ev.undo.noteEvent(w.name)
-	return ev.queue.lowerSince(w.name, w.live, n)
+	return cmp.Or(ev.noteMarker(w, &inv), ev.queue.lowerSince(w.name, w.live, n))
 }

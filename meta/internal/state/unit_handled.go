@@ -40,6 +40,23 @@ func (ev *txEvents) noteHandled(w *subscriber, folder string, ino fs.Ino, number
 	return nil
 }
 
+// noteMarker records that an invocation is queued, if it is for the marker of a handled folder. Its
+// call will see the parts that were late, however long it has to wait for other functions.
+func (ev *txEvents) noteMarker(w *subscriber, inv *fs.Invocation) error {
+	unit := w.ancestorOf(inv)
+	if unit.Reach != fs.ReachUnit || unit.Path == inv.Event.Path || !ev.revised() {
+		return nil
+	}
+
+	h, found, err := ev.handled(w, unit.Path)
+	if !found || err != nil {
+		return err
+	}
+	h.Next = inv.ID
+	ev.v.Set(NoteKey(fs.HandledNote(w.name, unit.Path)), h.Append(nil))
+	return ev.eachLate(w, unit.Path, ev.dropStray)
+}
+
 // evictHandled deletes the note that has a slot, unless its folder has been handled again since.
 func (ev *txEvents) evictHandled(w *subscriber, key []byte, slot uint64) error {
 	folder, taken, err := ev.v.Get(key)

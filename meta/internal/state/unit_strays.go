@@ -92,12 +92,15 @@ func (ev *txEvents) noteLate(w *subscriber, p string) error {
 
 	for dir := p; dir != "/"; {
 		dir = dirOf(dir)
-		_, found, err := ev.handled(w, dir)
+		h, found, err := ev.handled(w, dir)
 		if err != nil {
 			return err
 		}
 		if !found {
 			continue
+		}
+		if waits, err := exists(ev.v, key1(nil, tagInvocation, h.Next)); waits || err != nil {
+			return err
 		}
 
 		late, err := lateNotes(ev.v, w.name, dir)
