@@ -335,7 +335,6 @@ func (h *triggerHandlers) busyWith(ctx context.Context, q *admin.WaitRequest, cl
 		return "", err
 	}
 	var busy []string
-	running := h.dispatcher().Running()
 	for i := range list {
 		t := &list[i]
 		if name != "" && t.Name != name || functionState(t) != admin.StateLive {
@@ -351,13 +350,15 @@ func (h *triggerHandlers) busyWith(ctx context.Context, q *admin.WaitRequest, cl
 		if err != nil {
 			return "", err
 		}
-		for i := range passes {
-			busy = append(busy, fmt.Sprintf("a pass of %s (%s)", t.Name, admin.PassText(&passes[i])))
-		}
 		blocked := false
-		if t.Stats.Backlog > 0 && running[t.Name] == 0 {
+		if t.Stats.Backlog > 0 {
 			if blocked, err = h.addBlocked(ctx, end, t.Name, list); err != nil {
 				return "", err
+			}
+		}
+		for i := range passes {
+			if !blocked || passes[i].Walking {
+				busy = append(busy, fmt.Sprintf("a pass of %s (%s)", t.Name, admin.PassText(&passes[i])))
 			}
 		}
 		if t.Stats.Backlog > 0 && !blocked {
