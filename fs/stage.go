@@ -2,8 +2,8 @@ package fs
 
 // Functions are stages of a pipeline if the changes of one wake the next. An event is open while it
 // is queued, running or a dead letter, or while the rejection of its file stands. For rule 1, so is
-// one whose call was undone, while its file is missing. Two rules make a call wait for an open event
-// of another function:
+// an event whose call was undone, while its file is missing. Two rules make a call wait for an open
+// event of another function:
 //
 //  1. The call is for a unit, and the event concerns a part of that unit, or descends from an event
 //     that did.
@@ -45,7 +45,7 @@ type OpenEvent struct {
 	ID       InvocationID `json:"id"`
 	Trigger  string       `json:"function"`
 	Path     string       `json:"path"`
-	State    FileState    `json:"state"`               // FileWaiting, FileFailed, FileRejected or FileMissing
+	State    FileState    `json:"state"`               // waiting, failed, rejected or missing
 	ByResult bool         `json:"by_result,omitempty"` // rule 2 applies, and not rule 1
 }
 

@@ -49,7 +49,7 @@ const (
 // function, they name the last event of the chain.
 const (
 	Stage       Cause = "stage"        // the event is queued or running
-	FailedStage Cause = "failed-stage" // the event needs a person; Detail is the fs.FileState of its file
+	FailedStage Cause = "failed-stage" // the event needs a person; Detail is its fs.FileState
 )
 
 // The causes that follow from the queue and from the function's directives.

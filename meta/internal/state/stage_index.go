@@ -81,7 +81,8 @@ func (x *StageIndex) Update(r kv.Reader) (current bool, err error) {
 	for _, tag := range []byte{tagInvocation, tagLetter, tagKept} {
 		left := stagePage
 		err := scan(r, key1(nil, tag, x.next), key1(nil, tag, end), false, func(k, v []byte) (bool, error) {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				end = fs.InvocationID(number(k))
 				return false, nil
 			}
@@ -159,7 +160,8 @@ func (x *StageIndex) search(r kv.Reader, trigger, p string, below bool, visit fu
 	if below {
 		prefix := strings.TrimSuffix(p, "/")
 		ranges[1][1] = inFolder(p + "\x00")
-		ranges = append(ranges, [2]stageKey{inFolder(prefix + "/"), inFolder(prefix + "0")}) // 0 follows the slash
+		// The digit follows the slash.
+		ranges = append(ranges, [2]stageKey{inFolder(prefix + "/"), inFolder(prefix + "0")})
 	}
 
 	var ended []stageKey

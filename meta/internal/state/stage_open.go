@@ -86,7 +86,8 @@ func (q *txQueue) sweepKept() error {
 			q.v.Delete(keys[i])
 		}
 	}
-	if last = 0; len(keys) == sweptEvents {
+	last = 0
+	if len(keys) == sweptEvents {
 		last = number(keys[len(keys)-1])
 	}
 	q.v.Set(position, fs.AppendUint(nil, last))

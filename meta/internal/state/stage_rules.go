@@ -63,9 +63,10 @@ func (s *stageSearch) applyRules() error {
 
 // offer notes an event to which a rule applies, and reports whether to search on.
 func (s *stageSearch) offer(e *Open, byResult bool) (more bool) {
-	var isLeftOver bool
-	if isLeftOver, s.err = s.isLeftOver(e); isLeftOver || s.err != nil || slices.Contains(s.q.Except, e.ID) {
-		return s.err == nil
+	isLeftOver, err := s.isLeftOver(e)
+	if isLeftOver || err != nil || slices.Contains(s.q.Except, e.ID) {
+		s.err = err
+		return err == nil
 	}
 
 	if s.found.ID == 0 || e.State == fs.FileWaiting || e.ID > s.found.ID {
@@ -144,7 +145,7 @@ func (s *stageSearch) isOfPart(a fs.Ancestor) bool {
 	return slices.ContainsFunc(s.parts, func(part string) bool { return isAbout(&a, part) })
 }
 
-// isAbout reports whether an event has concerned the file at a path, or a proper part of the folder.
+// isAbout reports whether an event has concerned the file at a path, or a proper part of a folder.
 func isAbout(a *fs.Ancestor, p string) bool {
 	switch {
 	case a.Path == "":
@@ -161,7 +162,8 @@ func isAbout(a *fs.Ancestor, p string) bool {
 func (s *stageSearch) findParts() error {
 	w, head := s.index.triggers.named(s.reader.Trigger), &s.reader.Event
 	unit := w.ancestorOf(&s.reader)
-	if s.parts = nil; unit.Reach != fs.ReachUnit {
+	s.parts = nil
+	if unit.Reach != fs.ReachUnit {
 		return nil
 	}
 

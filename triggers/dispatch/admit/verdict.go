@@ -159,7 +159,8 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 			return err
 		}
 	}
-	if v.IsUnit = isUnit && (len(spec.Needs) > 0 || e.IsFolderArrival()); v.IsUnit {
+	v.IsUnit = isUnit && (len(spec.Needs) > 0 || e.IsFolderArrival())
+	if v.IsUnit {
 		if err := j.judgeUnit(ctx, t, spec, v); err != nil || v.Action != RunEvent {
 			return err
 		}

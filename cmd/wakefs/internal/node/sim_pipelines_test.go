@@ -159,7 +159,7 @@ func unpackConsignment(rng *rand.Rand, c *wake.Context, e wake.Event) error {
 
 	folder := "/parts/" + e.Name
 	earlier, err := c.Glob(folder + "/*.p")
-	for _, part := range earlier[min(len(earlier), pick(rng, 0, x.parts)):] { // the others are overwritten
+	for _, part := range earlier[min(len(earlier), pick(rng, 0, x.parts)):] {
 		err = errors.Join(err, c.Remove(part))
 	}
 	for n := range x.parts {
@@ -182,7 +182,7 @@ func passOn(c *wake.Context, e wake.Event, result string) error {
 	return c.WriteFile(result, []byte(x.String()))
 }
 
-// logResults logs the versions of so many results or, with 0, of as many as the first one announces.
+// logResults logs the versions of so many results or, with 0, of as many as the first announces.
 // Like a careless function, it leaves out what it cannot read.
 func logResults(rng *rand.Rand, c *wake.Context, delivery string, count int) error {
 	line := ""

@@ -93,7 +93,8 @@ func (q *Queue) stopAwaiting(id fs.InvocationID) {
 
 	key := subject{w.Trigger, w.Path}
 	delete(q.stages.of, id)
-	if delete(q.stages.waiters[key], id); len(q.stages.waiters[key]) == 0 {
+	delete(q.stages.waiters[key], id)
+	if len(q.stages.waiters[key]) == 0 {
 		delete(q.stages.waiters, key)
 	}
 }

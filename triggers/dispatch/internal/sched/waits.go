@@ -242,7 +242,8 @@ func (q *Queue) LongestWait(trigger string, now int64) (longest Wait, ok bool) {
 
 	for id, entry := range l.waits {
 		w := *entry
-		if w.Reason = q.reasonOf(id, entry); !w.needsAttention(now) || !q.known[id] {
+		w.Reason = q.reasonOf(id, entry)
+		if !w.needsAttention(now) || !q.known[id] {
 			continue
 		}
 
