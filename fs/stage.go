@@ -16,6 +16,9 @@ type Ancestor struct {
 	Trigger string       // "" for several events
 	Path    string       // "" if the event had no file, or only its ID matters
 	Reach   Reach
+	// Source is the content of the event's file, if the later event concerns a result of that alone,
+	// and no person has asked for the call. Otherwise it is zero.
+	Source Content
 }
 
 // A Reach says what an event has concerned at a path. The values are stored.
@@ -52,14 +55,15 @@ type OpenEvent struct {
 // Append encodes the Ancestor as a framed record.
 func (a *Ancestor) Append(b []byte) []byte {
 	return AppendRecord(b, func(b []byte) []byte {
-		return AppendUint(AppendBytes(AppendBytes(AppendUint(b, a.ID), a.Trigger), a.Path), a.Reach)
+		b = AppendUint(AppendBytes(AppendBytes(AppendUint(b, a.ID), a.Trigger), a.Path), a.Reach)
+		return AppendUint(AppendUint(b, a.Source.Ino), a.Source.Version)
 	})
 }
 
 // Decode reads what Append wrote.
 func (a *Ancestor) Decode(d *Decoder) {
 	r := d.Record()
-	*a = Ancestor{InvocationID(r.Uint()), r.String(), r.String(), Reach(r.Uint())}
+	*a = Ancestor{InvocationID(r.Uint()), r.String(), r.String(), Reach(r.Uint()), Content{Ino(r.Uint()), Version(r.Uint())}}
 	d.join(&r)
 }
 

@@ -266,6 +266,33 @@ func TestPartsOfWaitingMarkerAreNotLate(t *testing.T) {
 	})
 }
 
+func TestResultOfRenamedFileIsBookedOnce(t *testing.T) {
+	book := func(c *wake.Context, e wake.Event) error { return collect(c, e.Path) }
+	split := func(c *wake.Context, e wake.Event) error {
+		text, err := c.ReadText(e.Path)
+		return errors.Join(err, c.WriteFile("/out/"+e.Name+"/1", []byte(text+"1")), c.WriteFile("/out/"+e.Name+"/2", []byte(text+"2")))
+	}
+	index := func(c *wake.Context, _ wake.Event) error {
+		list, err := c.ReadDir("/scans")
+		return errors.Join(err, c.WriteFile("/out/index", []byte(list[0].Name())))
+	}
+
+	onStage(t, handlers{"split": split, "index": index, "book": book}.play, func(t *testing.T, s *stage) {
+		s.deployWith("split", "on ready /scans/*")
+		s.deployWith("index", "on ready /scans/*")
+		s.deployWith("book", "on ready /out/**")
+		s.Write("/scans/scan.pdf", "a")
+		s.wantCollected("a1", "a2", "scan.pdf")
+
+		s.move("/scans/scan.pdf", "/scans/paid.pdf")
+		s.wantCollected("a1", "a2", "scan.pdf", "paid.pdf") // only the index has news
+		s.wantStats("split", 2, 0, 0, 0)
+
+		s.Write("/scans/paid.pdf", "b")
+		s.wantCollected("a1", "a2", "scan.pdf", "paid.pdf", "b1", "b2", "paid.pdf")
+	})
+}
+
 func TestPassOfFormerLeaderGoesOn(t *testing.T) {
 	onStage(t, takesASecond, func(t *testing.T, s *stage) {
 		s.oldFiles("/f", 3)

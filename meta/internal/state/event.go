@@ -354,7 +354,7 @@ func (ev *txEvents) enqueue(w *subscriber, e *event) error {
 		inv.Event.FromJob = ev.revised()
 	}
 	if ev.revised() {
-		inv.Descent = ev.descent.of(cmp.Or(ev.part, n.Ino))
+		inv.Descent = ev.withSources(ev.descent.of(cmp.Or(ev.part, n.Ino)), e.path)
 	}
 	if ev.undo.redoesCallOf(w.name) { // as if the call had made the change
 		inv.Event.Chain = []string{w.name}

@@ -54,8 +54,9 @@ type outcome struct {
 
 	// Release 0.10.0 did not store the rest.
 
-	overwritten fs.Version // only for the entry of a loss (outcome_lost.go)
-	seen        fs.TxNum   // only for a unit: the last Tx that its call has seen (unit_unseen.go)
+	overwritten fs.Version      // only for the entry of a loss (outcome_lost.go)
+	seen        fs.TxNum        // only for a unit: the last Tx that its call has seen (unit_unseen.go)
+	madeBy      fs.InvocationID // only for the entry of a source (outcome_remade.go)
 }
 
 // marks are further facts about an outcome. The values are stored.
@@ -138,14 +139,19 @@ func (o *outcome) append(b []byte) []byte {
 		b = fs.AppendBool(b, o.undone)
 		b = fs.AppendUint(b, o.link)
 		b = fs.AppendUint(b, o.marks)
-		if o.aside == 0 && o.overwritten == 0 && o.seen == 0 {
+		hasTail := o.overwritten != 0 || o.seen != 0 || o.madeBy != 0
+		if o.aside == 0 && !hasTail {
 			return b
 		}
 		b = fs.AppendBytes(fs.AppendUint(b, o.aside), o.sentTo)
-		if o.overwritten == 0 && o.seen == 0 {
+		if !hasTail {
 			return b
 		}
-		return fs.AppendUint(fs.AppendUint(b, o.overwritten), o.seen)
+		b = fs.AppendUint(fs.AppendUint(b, o.overwritten), o.seen)
+		if o.madeBy == 0 {
+			return b
+		}
+		return fs.AppendUint(b, o.madeBy)
 	})
 }
 
@@ -155,7 +161,7 @@ func (o *outcome) decode(d *fs.Decoder) {
 		ledger: ledgerID(r.Uint()), call: fs.InvocationID(r.Uint()), covers: fs.Version(r.Uint()), time: r.Int(),
 		version: r.String(), verdict: verdict(r.Uint()), reason: r.String(), undone: r.Bool(),
 		link: pathHash(r.Uint()), marks: marks(r.Uint()), aside: pathHash(r.Uint()), sentTo: r.String(),
-		overwritten: fs.Version(r.Uint()), seen: fs.TxNum(r.Uint()),
+		overwritten: fs.Version(r.Uint()), seen: fs.TxNum(r.Uint()), madeBy: fs.InvocationID(r.Uint()),
 	}
 	join(d, &r)
 }

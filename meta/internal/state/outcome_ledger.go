@@ -47,18 +47,21 @@ type ledger struct {
 // A ledgerID stays the same when its function is renamed.
 type ledgerID uint64
 
-// Three side ledgers have the entries that give no file a state: that a call has used a file as a
-// part of a unit, that a version of a file was lost, and that an earlier version was handled once.
+// Four side ledgers have the entries that give no file a state: that a call has used a file as a
+// part of a unit, that a version of a file was lost, that an earlier version was handled once, and
+// that a result of the file was.
 const (
 	partsBit ledgerID = 1 << (ledgerBits + iota)
 	lossesBit
 	earlierBit
+	sourcesBit
 )
 
 func (id ledgerID) parts() ledgerID   { return id | partsBit }
 func (id ledgerID) losses() ledgerID  { return id | lossesBit }
 func (id ledgerID) earlier() ledgerID { return id | earlierBit }
-func (id ledgerID) main() ledgerID    { return id &^ (partsBit | lossesBit | earlierBit) }
+func (id ledgerID) sources() ledgerID { return id | sourcesBit }
+func (id ledgerID) main() ledgerID    { return id &^ (partsBit | lossesBit | earlierBit | sourcesBit) }
 
 // maxClockError is by how much the clock of a mount may be fast.
 const maxClockError = int64(24 * time.Hour)

@@ -10,7 +10,7 @@ import (
 // Effects that add up happen once for a content. If a call had such effects (fs.Ack.AddsUp), or its
 // function has fs.EventUnhandled, its record spares the file a further call when the same content
 // arrives again: under a new name, in a moved folder, or from the trash. outcome_parts.go extends
-// that to units.
+// that to units, and outcome_remade.go to the results of other functions.
 //
 // The record may be written while the next arrival is queued or running. So one rule is applied at
 // three moments: when an arrival is queued (skipHandled), before its call (RepetitionOf), and at
@@ -145,6 +145,12 @@ func (q *txQueue) recordRepetition(inv *fs.Invocation, s *stats) error {
 		list.markAddsUp(s.id)
 	}
 	last := list.once(w, s.id, n)
+	if last == nil && err == nil {
+		var call fs.InvocationID
+		if call, err = w.remade(q.v, s.id, inv, n); call != 0 {
+			last = &outcome{call: call, covers: inv.Event.Version, marks: markAddsUp}
+		}
+	}
 	if err != nil || last == nil {
 		return err
 	}
@@ -201,7 +207,7 @@ func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID, addsUp bool) 
 	list, err := getOutcomes(r, n.Ino)
 	hasMates := slices.ContainsFunc(tr.On, func(m fs.Match) bool { return len(m.Needs) > 0 })
 	isHandled := slices.ContainsFunc(list, func(o outcome) bool { return o.ledger == s.id && o.isSuccessWith(n) })
-	if err != nil || !(isHandled || hasMates) {
+	if err != nil || !(isHandled || hasMates || slices.ContainsFunc(inv.Descent, hasSource)) {
 		return rep, wrapErr("repetition", trigger, err)
 	}
 
@@ -214,6 +220,10 @@ func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID, addsUp bool) 
 
 // repetition applies the rule to the arrival of n, which has the outcomes in list.
 func (w *subscriber) repetition(r kv.Reader, id ledgerID, inv *fs.Invocation, n *inode, list outcomes) (fs.Repetition, error) {
+	if call, err := w.remade(r, id, inv, n); call != 0 || err != nil {
+		return fs.Repetition{Call: call}, err
+	}
+
 	a := arrivalOf(inv)
 	if w.isUnit(n, a.path) {
 		return w.repetitionOfUnit(r, id, &a, n, list)
@@ -271,6 +281,11 @@ func (t *txn) recordOnce(inv *fs.Invocation, n *inode, o *outcome) error {
 	s.hasOnce = s.hasOnce || addsUp || w.once
 	if addsUp {
 		o.marks |= markAddsUp
+	}
+	if addsUp || w.once {
+		if err := t.recordSources(s, inv); err != nil {
+			return err
+		}
 	}
 	return t.recordParts(w, s, inv, o.marks&markAddsUp)
 }

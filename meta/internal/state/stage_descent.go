@@ -16,6 +16,7 @@ type descent struct {
 	first   fs.Ino          // the file of lines[0]
 	sources fs.Sources
 	merged  []fs.Ancestor // of all lines, once it was needed
+	listed  *bool         // the result of mayHaveListed, likewise
 }
 
 // follows adds an event. w is its trigger, or nil.
@@ -23,7 +24,11 @@ func (d *descent) follows(w *subscriber, inv *fs.Invocation) {
 	line := slices.Clip(inv.Descent)
 	switch {
 	case inv.Event.Type != fs.EventFolder:
-		line = append(line, w.ancestorOf(inv))
+		a := w.ancestorOf(inv)
+		if a.Reach == fs.ReachFile {
+			a.Source = w.sourceOf(inv)
+		}
+		line = append(line, a)
 	case len(line) == 0: // the events of its files began with it, and concern only those
 		line = []fs.Ancestor{{ID: inv.ID}}
 	}
@@ -43,11 +48,11 @@ func (d *descent) follows(w *subscriber, inv *fs.Invocation) {
 // from all events unless it is the file of one, or names that as its source.
 func (d *descent) of(ino fs.Ino) []fs.Ancestor {
 	source, _ := sourceOf(d.sources, ino)
-	if i, known := d.byFile[source]; known {
+	if i, known := d.byFile[source]; known || len(d.lines) == 1 {
 		return bounded(d.lines[i])
 	}
 	if d.merged == nil {
-		d.merged = bounded(slices.Concat(d.lines...))
+		d.merged = bounded(withoutSources(slices.Concat(d.lines...)))
 	}
 	return d.merged
 }
@@ -74,7 +79,7 @@ func (w *subscriber) ancestorOf(inv *fs.Invocation) fs.Ancestor {
 // maxDescent bounds a descent, in bytes. An ancestor counts as its texts and ancestorOverhead.
 const (
 	maxDescent       = 2048
-	ancestorOverhead = 12
+	ancestorOverhead = 24
 )
 
 // bounded replaces the files of a long descent by their folders, the deepest first, until it fits.
@@ -153,7 +158,7 @@ func (q *txQueue) adopt(inv *fs.Invocation, s *stats) (err error) {
 	if found && err == nil {
 		var letter fs.Invocation
 		_, err = load(q.v, key1(nil, tagLetter, id), letter.Decode)
-		inv.Descent = letter.Descent
+		inv.Descent = withoutSources(letter.Descent)
 	}
 	if found || err != nil || s.Rejected == 0 {
 		return err
@@ -165,7 +170,7 @@ func (q *txQueue) adopt(inv *fs.Invocation, s *stats) (err error) {
 	}
 	var kept keptEvent
 	_, err = load(q.v, key1(nil, tagKept, last.event), kept.decode)
-	inv.Descent = kept.inv.Descent
+	inv.Descent = withoutSources(kept.inv.Descent)
 	return err
 }
 

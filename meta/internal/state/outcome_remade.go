@@ -1,0 +1,130 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
+)
+
+// A converter runs again when its file is renamed, and its result is then a new file. This file
+// extends the rule of outcome_once.go to such a result. A call whose effects add up leaves an entry
+// with each source from which its file descends (fs.Ancestor.Source). A result that a second call
+// has made from the same content is then a repetition.
+
+// sourceOf implements fs.Ancestor.Source for an event of a single file. w may be nil.
+func (w *subscriber) sourceOf(inv *fs.Invocation) fs.Content {
+	if w == nil || !mayBeRepetition(inv) || isSelfCaused(inv) || w.followsNames(inv.Event.Path) {
+		return fs.Content{}
+	}
+	return fs.Content{Ino: inv.Event.Ino, Version: inv.Announced.Content}
+}
+
+// withSources returns the descent of an event at a path as it is, if the path stands for the file of
+// the call alone. Otherwise it may have news from elsewhere, as an index has, or a folder that many
+// calls fill.
+func (ev *txEvents) withSources(line []fs.Ancestor, p string) []fs.Ancestor {
+	if !slices.ContainsFunc(line, hasSource) {
+		return line
+	}
+
+	stem, _, _ := strings.Cut(baseOf(line[len(line)-1].Path), ".")
+	isNamedAfter := stem != "" && strings.Contains(p, stem)
+	if isNamedAfter || (ev.part == 0 && !ev.mayHaveListed()) {
+		return line
+	}
+	return withoutSources(line)
+}
+
+// mayHaveListed reports whether the Tx depends on all entries of a folder, or on an inode that
+// cannot be read.
+func (ev *txEvents) mayHaveListed() bool {
+	d := &ev.descent
+	if d.listed == nil {
+		d.listed = new(slices.ContainsFunc(ev.tx.Pre, func(pre fs.Pre) bool {
+			if pre.Kind != fs.PreVersion {
+				return false
+			}
+			n, err := getInode(ev.v.Base(), pre.Ino)
+			return err != nil || n.IsDir()
+		}))
+	}
+	return *d.listed
+}
+
+func withoutSources(line []fs.Ancestor) []fs.Ancestor {
+	line = slices.Clone(line)
+	for i := range line {
+		line[i].Source = fs.Content{}
+	}
+	return line
+}
+
+// sourceEntry returns the entry that a function has left with the source of an ancestor, or nil.
+func sourceEntry(r kv.Reader, id ledgerID, a *fs.Ancestor) (*outcome, error) {
+	list, err := getOutcomes(r, a.Source.Ino)
+	at := slices.IndexFunc(list, func(o outcome) bool {
+		return o.ledger == id.sources() && o.link == hashOf(0, a.Trigger) && o.covers == a.Source.Version
+	})
+	if err != nil || at < 0 {
+		return nil, err
+	}
+
+	h, err := RecordOfCall(r, list[at].call)
+	if fs.KindOf(err) == fs.KindNotFound || (err == nil && h.UndoneBy == 0) {
+		return &list[at], nil
+	}
+	return nil, err
+}
+
+// recordSources is for a call whose effects add up.
+func (t *txn) recordSources(s *stats, inv *fs.Invocation) error {
+	for _, a := range inv.Descent {
+		n, err := t.queue.fileOf(&fs.Event{Ino: a.Source.Ino})
+		if err != nil {
+			return err
+		}
+		if n == nil {
+			continue
+		}
+
+		known, err := sourceEntry(t.v, s.id, &a)
+		if known == nil && err == nil {
+			err = t.queue.putBeside(n, outcome{
+				ledger: s.id.sources(), link: hashOf(0, a.Trigger), verdict: verdictOpen, // it gives the source no state
+				call: inv.ID, covers: a.Source.Version, madeBy: a.ID,
+			})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func hasSource(a fs.Ancestor) bool { return a.Source.Ino != 0 }
+
+// remade returns the call that has handled an earlier result of the source of the arrival of n, or
+// 0. A pair is judged by its parts.
+func (w *subscriber) remade(r kv.Reader, id ledgerID, inv *fs.Invocation, n *inode) (fs.InvocationID, error) {
+	e := &inv.Event
+	isAsAnnounced := n.Ino == e.Ino && (n.IsDir() || n.DataVersion <= e.Version)
+	if !isAsAnnounced || len(w.needs) > 0 || isSelfCaused(inv) || (w.followsNames(e.Path) && !w.once) {
+		return 0, nil
+	}
+
+	for _, a := range inv.Descent {
+		if !hasSource(a) {
+			continue
+		}
+		known, err := sourceEntry(r, id, &a)
+		if err != nil {
+			return 0, err
+		}
+		if known != nil && known.madeBy != a.ID {
+			return known.call, nil
+		}
+	}
+	return 0, nil
+}
