@@ -33,7 +33,10 @@ type handle struct {
 	// The thread and the process that have written last, or 0; see unfinished.go.
 	thread, writer atomic.Uint32
 	watched        atomic.Pointer[watchedProcess] // the writer, or before a write the opener
-	compared       atomic.Bool                    // the writer is one of comparers, and not the opener
+	appender       atomic.Uint32                  // the process of the last write if that was an append
+	// The writer is one of comparers, and not the opener. Before a write, that is said of the last
+	// other program that has closed the handle.
+	compared atomic.Bool
 
 	opener    smbd.Kind   // immutable; see samba.go
 	abandoned atomic.Bool // smbd has closed it without a connection

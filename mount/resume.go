@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/kept"
 	"github.com/wakefs/wakefs/mount/device"
 )
@@ -121,6 +122,9 @@ func (m *Mount) restoreHandles(ctx context.Context) error {
 		o := &handle{record: cell}
 		o.direct.Store(r.direct)
 		o.writer.Store(r.writer)
+		if r.flags&client.Append != 0 {
+			o.appender.Store(r.writer)
+		}
 		var err error
 		switch r.state {
 		case openDir:
@@ -190,7 +194,7 @@ func (m *Mount) releaseStrayLocks() {
 // releaseAll does what the kernel would have asked for, had all programs been killed.
 func (m *Mount) releaseAll() {
 	for fh, o := range m.handles.all() {
-		if o.writes() && o.writer.Load() != 0 {
+		if o.writes() && o.writer.Load() != 0 && o.appender.Load() == 0 {
 			o.file.BreakOff("its mount could not be resumed")
 		}
 		m.release(fh)

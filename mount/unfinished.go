@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"os"
+	"path"
 	"regexp"
 	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -16,8 +19,11 @@ import (
 // The mount reports that a writer has broken off (client.Handle.BreakOff) if a write fails, or if a
 // writer is killed or exits with an error while it has the file open. The writers of a handle are
 // the process that has written last, and the process that has opened the handle, such as a script
-// whose commands write for it. To create or truncate the file counts as a write. Appends do not,
-// because loggers usually end by a signal. A later write takes the report back.
+// whose commands write for it. To create or truncate the file counts as a write. A later write
+// takes the report back.
+//
+// An append counts only if it is a program's output, and not its log (appendsOutput). Even then a
+// signal is no failure, because that is how a program that collects records usually ends.
 //
 // A writer is judged when it lets go of the file: at the close of a descriptor, or at the release
 // if it has written since, through a mapping or an io_uring.
@@ -28,14 +34,18 @@ func (m *Mount) noteWrite(fh uint64, o *handle, thread uint32, err error) {
 	if thread == 0 {
 		m.noteUnseen(unseenNamespace)
 	}
-	if o.thread.Swap(thread) != thread {
-		process := m.threads.processOf(thread)
-		if process != o.writer.Load() {
-			o.compared.Store(process != o.file.Process() && comparers.MatchString(programOf(process)))
-		}
-		m.setWriter(fh, o, process)
-		m.watchWriter(o)
+	hasAppended := o.appender.Swap(0) != 0
+	if o.thread.Swap(thread) != thread || hasAppended {
+		m.noteWriter(fh, o, m.threads.processOf(thread))
 	}
+}
+
+func (m *Mount) noteWriter(fh uint64, o *handle, process uint32) {
+	if process != o.writer.Load() || o.compared.Load() {
+		o.compared.Store(process != o.file.Process() && comparers.MatchString(programOf(process)))
+	}
+	m.setWriter(fh, o, process)
+	m.watchWriter(o)
 }
 
 // noteMappedWrite records that the kernel has written pages of a mapping. It does not say whose, so
@@ -59,10 +69,32 @@ func (m *Mount) watchWriter(o *handle) {
 	}
 }
 
-// noteAppend records that the last write through a handle was an append.
-func (m *Mount) noteAppend(fh uint64, o *handle) {
-	o.thread.Store(0)
-	m.setWriter(fh, o, 0)
+// noteAppend records which thread has appended through a handle.
+func (m *Mount) noteAppend(fh uint64, o *handle, thread uint32) {
+	if o.thread.Swap(thread) == thread && o.appender.Load() != 0 {
+		return
+	}
+
+	switch process := m.threads.processOf(thread); {
+	case o.appender.Swap(process) == process:
+	case appendsOutput(thread, o.file.Ino()):
+		m.noteWriter(fh, o, process)
+	default:
+		m.setWriter(fh, o, 0)
+	}
+}
+
+// appendsOutput reports whether a file is the standard output of a thread, as with >>. It is a log
+// instead if it takes the thread's errors too, or has the name of one.
+func appendsOutput(thread uint32, ino fs.Ino) bool {
+	var buf [128]byte
+	if !bytes.Contains(readProc(thread, "fdinfo/1", buf[:]), fmt.Appendf(nil, "\nino:\t%d\n", uint64(ino))) {
+		return false
+	}
+
+	output, err := os.Readlink(procPath(thread, "fd/1"))
+	errorOutput, _ := os.Readlink(procPath(thread, "fd/2")) // it may be closed
+	return err == nil && output != errorOutput && !strings.EqualFold(path.Ext(output), ".log")
 }
 
 func (m *Mount) setWriter(fh uint64, o *handle, process uint32) {
@@ -84,6 +116,9 @@ func (m *Mount) noteClose(o *handle, thread uint32) {
 	last := o.writer.Load()
 	if last == 0 {
 		return
+	}
+	if o.thread.Load() == 0 && !hasThread(last, thread) { // a command of the opener has written nothing
+		o.compared.Store(comparers.MatchString(programOf(thread)))
 	}
 	e, exiting := exitOf(thread)
 	if !exiting {
@@ -117,8 +152,7 @@ func (m *Mount) noteRelease(o *handle) {
 
 // judge reports a writer that has broken off.
 func judge(o *handle, program string, e exit) {
-	// A wrapper such as sudo passes on the exit code of the comparer that has written for it.
-	if e.status.ExitStatus() == 1 && o.compared.Load() {
+	if o.compared.Load() && isComparersResult(program, e) || o.appender.Load() != 0 && e.signal() != 0 {
 		return
 	}
 	if reason := whyBrokenOff(program, e); reason != "" {
@@ -127,8 +161,15 @@ func judge(o *handle, program string, e exit) {
 }
 
 // comparers matches diff, cmp, grep and their variants. Their exit code 1 is a result: the files
-// differ, or no line matches. They report errors with 2.
-var comparers = regexp.MustCompile(`^((z|bz|lz|xz|zstd)?(diff|cmp|[ef]?grep)|diff3|sdiff|rgrep|rg)$`)
+// differ, or no line matches. They report errors with 2, and git does so with 128.
+var comparers = regexp.MustCompile(`^((z|bz|lz|xz|zstd)?(diff|cmp|[ef]?grep)|diff3|sdiff|rgrep|rg|git)$`)
+
+// isComparersResult reports whether a program that has run a comparer passes on its exit code 1, as
+// sudo or a shell does. xargs turns that code into 123.
+func isComparersResult(program string, e exit) bool {
+	code := e.status.ExitStatus()
+	return code == 1 || code == 123 && program == "xargs"
+}
 
 // whyBrokenOff says why the file that a program has open at its exit is incomplete, or returns "".
 func whyBrokenOff(program string, e exit) string {

@@ -154,6 +154,11 @@ func TestFailedWritersAreHeld(t *testing.T) {
 		{"gzip", `gzip -dc cut.gz > $0`, `"gzip" exited with code 1`},
 		{"python", `python3 -c 'print("half"); raise OSError' > $0`, "exited with code 1"},
 		{"script", `(set -e; cat source; false; cat source) > $0`, `"bash" exited with code 1`},
+		{"append", `gzip -dc cut.gz >> $0`, `"gzip" exited with code 1`},
+		{"script-append", `(set -e; cat source; false; cat source) >> $0`, `"bash" exited with code 1`},
+		{"git", `git -C absent diff > $0`, `"git" exited with code 128`},
+		{"xargs", `echo cut.gz | xargs gzip -dc > $0`, `"gzip" exited with code 1`},
+		{"after-comparer", `(grep absent source; echo half; exit 1) > $0`, `"bash" exited with code 1`},
 		{"absent", `./no-such-program > $0`, `"bash" exited with code 127`},
 		{"comparer", `(grep half source; exit 2) > $0`, `"bash" exited with code 2`},
 	} {
@@ -203,7 +208,11 @@ func TestOrdinaryWritersAreNotHeld(t *testing.T) {
 		"wrapper":  `bash -c '(diff --new-line-format=%L /dev/null source; exit $?) > $0' $f || test $? = 1`,
 		"grep":     `grep whole source > $f`,
 		"closed":   `sh -c 'echo whole > $0; exit 1' $f || test $? = 1`,
-		"log":      `sh -c 'echo whole; exit 1' >> $f || test $? = 1`,
+		"log":      `sh -c 'echo whole; exit 1' >> $f 2>&1 || test $? = 1`,
+		"job.log":  `sh -c 'echo whole; exit 1' >> $f || test $? = 1`,
+		"own-log":  `python3 -c 'import os, sys; f = open(sys.argv[1], "ab", 0); f.write(b"whole\n"); os._exit(1)' $f || test $? = 1`,
+		"xargs":    `echo source /dev/null | xargs -n 1 grep whole > $f || test $? = 123`,
+		"loop":     `printf '%s\n' whole absent | while read w; do grep $w source; done > $f || test $? = 1`,
 		"helper":   `bash -c '(echo whole; sh -c "exit 1"; exit 0) > $0' $f`,
 	}
 	n.must(os.WriteFile(n.dir+"/mapping", []byte(writesMapping), 0o644))
@@ -214,8 +223,19 @@ func TestOrdinaryWritersAreNotHeld(t *testing.T) {
 		n.expect(name, "whole\n")
 	}
 
-	n.script(`bash -c 'zgrep absent source.gz > $0' %q || test $? = 1`, n.path(watched+"no-match"))
-	n.expect("no-match", "")
+	for name, script := range map[string]string{
+		"no-match":       `zgrep absent source.gz > $0`,
+		"xargs-no-match": `echo source | xargs grep absent > $0`,
+		"loop-no-match":  `echo absent | while read w; do grep $w source; done > $0`,
+	} {
+		n.script(`if bash -c '%s' %q; then exit 1; fi`, script, n.path(watched+name))
+		n.expect(name, "")
+	}
+	n.script(`git diff --no-index /dev/null source > patch || git diff --no-index /dev/null source > %q || test $? = 1`,
+		n.path(watched+"git"))
+	patch, err := os.ReadFile(n.dir + "/patch")
+	n.must(err)
+	n.expect("git", string(patch))
 
 	if dead := n.ok("function", "dead"); strings.Contains(dead, watched) {
 		t.Errorf("files are held:\n%s", dead)
