@@ -155,8 +155,8 @@ func TestMoveReplacesNoOtherFile(t *testing.T) {
 func TestTwoFilesOfBatchOneResult(t *testing.T) {
 	n := startNode(t)
 	for name, write := range map[string]string{
-		"plain":    `c.WriteFile("/plain/"+e.Name, nil)`,
-		"named":    `c.WriteFileFrom("/named/"+e.Name, nil, e.Path)`,
+		"plain":    `c.WriteFile("/plain/"+e.Name, []byte(e.Path))`,
+		"named":    `c.WriteFileFrom("/named/"+e.Name, []byte(e.Path), e.Path)`,
 		"mirrored": `c.WriteFile("/mirrored"+e.Path, nil)`,
 	} {
 		n.deploy(name, `//wake:on ready /in/**

@@ -15,24 +15,25 @@ import (
 // Two files can have one result by accident, as may/report.txt and june/report.txt have in a flat
 // folder, or a.pdf and a.docx in a.txt. The second call would destroy the only result of the first
 // file, so it fails. A result that is named after neither file, such as latest.txt, is meant to be
-// replaced, and so is a result that the call has read, such as a table.
+// replaced, and so is a result that the call has read, such as a table. kept.go has two exceptions.
 
 // checkReplaced returns an *UnsafeError if an output replaces the result of another file.
 func (h *Host) checkReplaced(out *output) error {
-	if h.function == nil || !out.isFresh || h.hasReadEarlier(out) {
+	if h.function == nil || !out.isFresh {
 		return nil
 	}
+	wasRead := h.hasReadEarlier(out)
 
 	for _, name := range out.paths {
 		earlier, replaces := h.outputs.earlier[name]
-		if !replaces && !h.isBatch() {
+		if !replaces && (wasRead || !h.isBatch()) {
 			continue
 		}
 		own := h.namesakes(name, out.from)
 		if len(own) == 0 || h.inState(name) {
 			continue
 		}
-		if !out.isNamed && len(own) == 1 && h.isBatch() { // the metadata cannot tell its event
+		if !out.isNamed && len(own) == 1 && h.isBatch() && !wasRead { // the metadata cannot tell its event
 			h.noteSource(name, h.eventIno(own[0]))
 		}
 		if h.function.Overwrites(name) {
@@ -40,17 +41,57 @@ func (h *Host) checkReplaced(out *output) error {
 		}
 
 		other, file := h.rivalInBatch(name, own)
-		if other == "" && replaces {
-			var err error
-			if other, err = h.rivalOf(name, earlier, out); err != nil {
+		if other != "" && !wasRead {
+			return h.collision(name, other, file)
+		}
+		if replaces {
+			if err := h.checkRival(name, file, earlier, out); err != nil {
 				return err
 			}
 		}
-		if other != "" {
-			return h.collision(name, other, file)
-		}
 	}
 	return nil
+}
+
+// checkRival returns an *UnsafeError if the inode that was at name is the result of another file,
+// and out has not kept its content.
+func (h *Host) checkRival(name, file string, earlier fs.Ino, out *output) error {
+	rival, err := h.rivalOf(name, earlier, out)
+	if err != nil || rival == nil {
+		return err
+	}
+
+	isLost := true
+	switch {
+	case h.hasReadEarlier(out):
+		isLost, err = h.archiveLacks(name, file, rival.Path)
+	case out.ino != 0: // the call has written it, and not moved it there
+		isLost, err = h.differsFrom(rival, name, earlier)
+	}
+	if err != nil && !errors.Is(err, iofs.ErrPermission) {
+		return err
+	}
+	if isLost {
+		return h.collision(name, rival.Path, file)
+	}
+	return nil
+}
+
+// differsFrom reports whether the file at name differs from the result of a rival. It does not if
+// the rival was moved by a copy, as over S3. An equal result stays the rival's while that exists.
+func (h *Host) differsFrom(rival *fs.Origin, name string, earlier fs.Ino) (bool, error) {
+	if isSame, err := h.hasSameContent(name, earlier); !isSame {
+		return true, err
+	}
+
+	a, err := h.meta.GetAttr(h.ctx, rival.Ino)
+	if fs.KindOf(err) == fs.KindNotFound {
+		return false, nil
+	}
+	if err == nil && a.Nlink > 0 {
+		h.noteSource(name, rival.Ino)
+	}
+	return false, err
 }
 
 // checkMoves is checkReplaced for the files that the call has moved with their content. Such a file
@@ -115,36 +156,36 @@ func (h *Host) rivalInBatch(name string, own []string) (other, file string) {
 	return "", file
 }
 
-// rivalOf returns the path of the file whose result the inode at name was, if that is another file
-// than those from which the call has made out. A file that is sent again keeps its path, and a file
-// that is renamed keeps its inode.
-func (h *Host) rivalOf(name string, earlier fs.Ino, out *output) (string, error) {
+// rivalOf returns the origin of the inode that was at name, if that names another file than those
+// from which the call has made out, and otherwise nil. A file that is sent again keeps its path,
+// and a file that is renamed keeps its inode.
+func (h *Host) rivalOf(name string, earlier fs.Ino, out *output) (*fs.Origin, error) {
 	// Outside the transaction, the inode is as it was. If it changes, the call conflicts.
 	value, err := h.meta.GetXattr(h.ctx, earlier, fs.OriginXattr+h.function.Name)
 	if kind := fs.KindOf(err); kind == fs.KindNoAttr || kind == fs.KindNotFound {
-		return "", nil
+		return nil, nil
 	}
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	var made fs.Origin
 	d := fs.Decoder{B: value}
 	made.Decode(&d)
 	if d.Err != nil {
-		return "", errors.Join(iofs.ErrInvalid, d.Err)
+		return nil, errors.Join(iofs.ErrInvalid, d.Err)
 	}
 
 	if made.Trigger != h.function.Name || made.Path == "" || made.Path == name || !isNamedAfter(name, made.Path) {
-		return "", nil
+		return nil, nil
 	}
 	if h.inputs.inodes[made.Ino] || h.inputs.paths[made.Path] {
-		return "", nil
+		return nil, nil
 	}
 	isSame := func(p string) bool { return p == made.Path || h.eventIno(p) == made.Ino }
 	if slices.ContainsFunc(slices.Concat(out.from, h.work.events), isSame) {
-		return "", nil
+		return nil, nil
 	}
-	return made.Path, nil
+	return &made, nil
 }
 
 // eventIno returns the inode of an event's file, which the call may have moved, or else the inode

@@ -24,7 +24,8 @@ const (
 
 // Effect returns the effect of a call that has ended. A log in the function's own state does not
 // count, and neither do the settings and caches of its programs. A file that the call also reads is
-// a table, unless its name says that it is a log.
+// a table, unless its name says that it is a log. Elsewhere, only that name makes a log, and only
+// beside a result of the call's file: without one, the lines are what the function is for.
 func (h *Host) Effect() (effect Effect) {
 	for _, out := range h.outputs.list {
 		if out.exists() && !slices.ContainsFunc(out.paths, h.isProgramCache) {
@@ -37,24 +38,37 @@ func (h *Host) Effect() (effect Effect) {
 func (h *Host) effectOn(out *output) Effect {
 	wasRead := h.hasReadEarlier(out)
 	if out.isLog || !out.isFresh {
-		isLog := !wasRead && !out.isReadBack || path.Ext(out.name()) == ".log"
-		if isLog && slices.ContainsFunc(out.paths, h.inState) {
+		isNamedLog := strings.EqualFold(path.Ext(out.name()), ".log")
+		isStateLog := (isNamedLog || !wasRead && !out.isReadBack) && slices.ContainsFunc(out.paths, h.inState)
+		if isStateLog || isNamedLog && h.hasConverted() {
 			return Repeats
 		}
 		return AddsUp
 	}
 
 	wasMissing := slices.ContainsFunc(out.paths, func(name string) bool { return h.inputs.missing[name] })
-	isOwn := func(name string) bool { return !h.isEventFile(name) && len(h.namesakes(name, nil)) > 0 }
 	switch {
 	case !wasRead && !wasMissing:
 		return Repeats
-	case !slices.ContainsFunc(out.paths, isOwn):
+	case !slices.ContainsFunc(out.paths, h.isOwnResult):
 		return AddsUp
 	case wasRead:
 		return RewritesOwn
 	}
 	return LooksForOwn
+}
+
+// isOwnResult reports whether a path is named after one of the call's files.
+func (h *Host) isOwnResult(name string) bool {
+	return !h.isEventFile(name) && len(h.namesakes(name, nil)) > 0
+}
+
+// hasConverted reports whether the call has written a result anew that is named after its file.
+func (h *Host) hasConverted() bool {
+	return slices.ContainsFunc(h.outputs.list, func(out *output) bool {
+		isResult := out.exists() && out.isFresh && !out.isLog && !slices.ContainsFunc(out.paths, h.inState)
+		return isResult && slices.ContainsFunc(out.paths, h.isOwnResult)
+	})
 }
 
 // hasReadEarlier reports whether the call has read what an output replaces.

@@ -36,13 +36,14 @@ func (h *Host) Declare(spec *script.Spec) { h.function = spec }
 func (h *Host) publishes(name string) bool { return h.function != nil && h.function.Publishes(name) }
 
 // finish applies the rules for results to a call that has succeeded. Errors: *UnsafeError.
-func (h *Host) finish() error {
+func (h *Host) finish() (err error) {
 	if err := h.checkMoves(); err != nil {
 		return err
 	}
 
 	// A file that is replaced with a copy adds an output, which is finished already.
 	outputs := slices.DeleteFunc(slices.Clone(h.outputs.list), func(out *output) bool { return !out.exists() })
+	outputs = h.addMovedTables(outputs)
 	if len(outputs) == 0 {
 		return nil
 	}
@@ -51,11 +52,17 @@ func (h *Host) finish() error {
 		return err
 	}
 	h.outputs.mayExportState = h.keepsTableInState()
+	if h.outputs.tableSources, err = h.sourcesOfTables(); err != nil {
+		return err
+	}
 	for _, out := range outputs {
 		if err := h.checkReplaced(out); err != nil {
 			return err
 		}
 		if err := h.confine(out); err != nil {
+			return err
+		}
+		if err := h.recordSources(out); err != nil {
 			return err
 		}
 	}
@@ -76,6 +83,9 @@ func (h *Host) limitsOf(out *output) (limits []*result.Limit, bystander string, 
 			origins = append(origins, p.closed.origins...)
 			bystander = cmp.Or(bystander, p.closed.bystander)
 		}
+	}
+	if tables := &h.outputs.tableSources; h.isExport(out) {
+		origins, bystander = slices.Concat(origins, tables.origins), cmp.Or(bystander, tables.bystander)
 	}
 	former, err := h.formerReaders(out)
 	origins = slices.Concat(origins, former)
@@ -107,7 +117,7 @@ func (h *Host) limitsOf(out *output) (limits []*result.Limit, bystander string, 
 }
 
 // formerReaders returns the files that an output replaces, if the call keeps a table in its state.
-// The state is no source, but an export of that table has the rows of earlier calls.
+// Even a result that is named after the call's file may then have the rows of earlier calls.
 func (h *Host) formerReaders(out *output) (origins []origin, err error) {
 	for _, name := range out.paths {
 		ino := h.outputs.earlier[name]
@@ -227,7 +237,7 @@ func (h *Host) ownerFor(out *output, file *result.Inode, limits []*result.Limit)
 // giveAccess gives an output the owner and the ACL of wanted. With closes, a file that users may
 // have open since before the call is replaced, because a descriptor survives a change of the ACL.
 func (h *Host) giveAccess(out *output, file, wanted *result.Inode, closes bool) error {
-	if closes && out.isFresh && !out.isNew && out.links == 1 {
+	if closes && !out.isNew && out.links == 1 && (out.isFresh || h.mayReplaceExtended(file)) {
 		// The function may be allowed to change the file, but not its directory.
 		if err := h.replace(out, wanted); !errors.Is(err, iofs.ErrPermission) {
 			return err
@@ -243,6 +253,13 @@ func (h *Host) giveAccess(out *output, file, wanted *result.Inode, closes bool) 
 		return nil
 	}
 	return toScript(h.c.SetXattr(h.ctx, &h.cred, &fs.SetXattr{Ino: out.ino, Name: acl.Access, Value: wanted.ACL.Bytes()}))
+}
+
+// mayReplaceExtended reports whether a file that keeps its earlier content may be replaced with a
+// copy. Its owner must not lose it, and a program that has it open must not lose its next writes.
+func (h *Host) mayReplaceExtended(file *result.Inode) bool {
+	a, err := h.spec.GetAttr(h.ctx, file.Ino)
+	return err == nil && !a.Writing && (h.cred.UID == 0 || h.cred.UID == file.UID)
 }
 
 // replace moves the content of an output into a new file with the access of like, and leaves the
@@ -272,8 +289,20 @@ func (h *Host) replace(out *output, like *result.Inode) error {
 		delete(h.named.of, out.ino)
 		h.named.of[ino] = source
 	}
+	h.outputs.replaced = append(h.outputs.replaced, out.ino)
 	out.ino, out.links, out.paths = ino, 1, []string{name}
 	return nil
+}
+
+// silenceReplaced keeps the files that replace has emptied from arriving. Only their copies do.
+func (o *outputs) silenceReplaced(ops []fs.Op) {
+	for i, op := range ops {
+		if commit, ok := op.(*fs.Commit); ok && slices.Contains(o.replaced, commit.Ino) {
+			silent := *commit
+			silent.Close = false
+			ops[i] = &silent
+		}
+	}
 }
 
 // narrowedXattr marks a file that is closed only because of its content. The value is its ACL

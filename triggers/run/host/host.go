@@ -12,8 +12,9 @@
 // state.go creates the function's folder in /state. appends.go lets calls share a log.
 //
 // inputs.go and outputs.go record what the call reads and writes. From that record, finish.go and
-// moves.go see to it that no file gains a reader, collisions.go that no file loses its result to
-// another, and effects.go tells whether the call may be repeated.
+// moves.go see to it that no file gains a reader, and tables.go extends that to the rows of earlier
+// calls. collisions.go and kept.go see to it that no file loses its result to another, and
+// effects.go tells whether the call may be repeated.
 package host
 
 import (
@@ -109,6 +110,7 @@ func (h *Host) Fold(ctx context.Context) (*fs.Tx, error) {
 
 	folded := *tx
 	folded.Ops = slices.Clone(ops)
+	h.outputs.silenceReplaced(folded.Ops)
 	if err := h.batch.finish(h.ctx, folded.Ops); err != nil {
 		return nil, err
 	}

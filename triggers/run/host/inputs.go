@@ -18,8 +18,9 @@ import (
 // their content comes from the function or from other inputs.
 type inputs struct {
 	inodes  map[fs.Ino]bool
-	paths   map[string]bool // by which it has read them
-	missing map[string]bool // the paths at which it has found no file to read
+	paths   map[string]bool   // by which it has read them
+	missing map[string]bool   // the paths at which it has found no file to read
+	tables  map[string]fs.Ino // see noteTable
 	closed  closedFiles
 	// unverified has the directories of inputs whose permissions may have come from the cache, each
 	// with the programs that have read there.
@@ -149,10 +150,10 @@ func (f *File) noteRead() error {
 		put(&in.paths, f.name, true)
 	}
 
-	if !h.inState(f.name) {
-		if err := f.noteReaders(out); err != nil {
-			return err
-		}
+	if h.inState(f.name) {
+		h.noteTable(f.name, new(f.trail.End()))
+	} else if err := f.noteReaders(out); err != nil {
+		return err
 	}
 	f.trail = nil
 	return nil

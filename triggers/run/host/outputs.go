@@ -21,9 +21,11 @@ type outputs struct {
 	// rewritten has the paths at which the call has discarded an output of its own without reading
 	// it, each with the sources of that output.
 	rewritten map[string][]string
-	moves     []move // of the files that keep their content
-	// mayExportState is set by finish; see formerReaders.
+	moves     []move   // of the files that keep their content
+	replaced  []fs.Ino // by finish, with copies
+	// These two are set by finish; see formerReaders and isExport.
 	mayExportState bool
+	tableSources   closedFiles
 	remark         string // see Remark
 }
 
@@ -44,7 +46,7 @@ type output struct {
 	isChanged  bool
 	isLog      bool // the call has created it in order to append to it
 	isReadBack bool // the call has read what it has written
-	hadXattr   bool // it may have narrowedXattr
+	hadXattr   bool // it may have narrowedXattr or sourcesXattr
 	hasMode    bool // the function has chosen its permissions
 	hasOwner   bool // the function has chosen its owner
 

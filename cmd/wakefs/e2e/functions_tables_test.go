@@ -1,0 +1,137 @@
+package e2e
+
+import (
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// eachThenWait runs each line in the mount, and waits for the functions.
+func (n *testNode) eachThenWait(lines ...string) {
+	n.t.Helper()
+	for _, line := range lines {
+		n.script("cd mnt; %s", line)
+		n.ok("function", "wait")
+	}
+}
+
+// zip reads the archive that it updates, as a program does that keeps a table.
+func TestArchiveLosesNoOtherFile(t *testing.T) {
+	n := startNode(t)
+	n.script("mkdir -p mnt/in/may mnt/in/june")
+	n.inFolder(`wakefs function new flat --in /in --out /flat --flat -- zip -qj '{out}/{stem}.zip' {file}
+		wakefs function new paths --in /in --out /paths --flat -- zip -q '{out}/{stem}.zip' {file}
+		for f in flat paths; do wakefs function install ./$f --allow --yes; done`)
+
+	n.eachThenWait("echo draft >in/may/report.txt", "echo may >in/may/report.txt", "echo june >in/june/report.txt",
+		"echo table >in/june/report.csv")
+	states := fileStates{"/in/may/report.txt": fs.FileDone, "/in/june/report.txt": fs.FileDone, "/in/june/report.csv": fs.FileDone}
+	n.wantStates("paths", states)
+	states["/in/june/report.txt"] = fs.FileFailed
+	n.wantStates("flat", states)
+	n.shows("function files flat", `is the result of "/in/may/report.txt"`, "--overwrite")
+
+	n.script(`for f in flat paths; do
+		python3 -c 'import sys, zipfile; z = zipfile.ZipFile(sys.argv[1]); print(*(z.read(n).decode().strip() for n in z.namelist()))' \
+			mnt/$f/report.zip >mnt/$f.txt; done`)
+	n.expect("flat.txt", "may table\n")
+	n.expect("paths.txt", "may june table\n")
+}
+
+// S3 and most clients that synchronize move a file by copying and deleting it.
+func TestCopyMayRepeatAResult(t *testing.T) {
+	n := startNode(t)
+	n.deploy("flat", handler("//wake:on ready /in/**", `_, err := c.Copy(e.Path, "/out/"+e.Name); return err`))
+	n.eachThenWait("mkdir -p in/may in/05 in/june; echo may >in/may/a; echo may >in/may/b",
+		"cp in/may/a in/05/a.part; rm in/may/a; mv in/05/a.part in/05/a", "echo corrected >in/05/a", "cp in/may/b in/june/b")
+	n.expect("out/a", "corrected\n")
+	n.exits(exitOK, "files flat --check")
+
+	// The first file is still there, so the result remains its own.
+	n.eachThenWait("echo jun >in/june/b")
+	n.shows("function files flat", "failed", `is the result of "/in/may/b"`)
+	n.expect("out/b", "may\n")
+}
+
+func TestConverterWithALogRunsAgain(t *testing.T) {
+	n := startNode(t)
+	n.script(`mkdir mnt/in
+		echo 'tr a-z A-Z <"$1" >"$2/$(basename "$1")"; basename "$1" >>"$2/convert.log"' >convert.sh
+		echo 'cat "$1" >>"$2/book.log"' >book.sh`)
+	n.inFolder(`for f in convert book; do
+		wakefs function new $f --in /in --out /$f --flat -- bash $f.sh {file} {out}
+		wakefs function install ./$f --allow --yes; done`)
+
+	n.eachThenWait("echo a >in/first", "echo b >in/scan", "mv in/scan in/letter; mv in/first in/note")
+	n.exits(exitOK, "wait --file /in/letter")
+	n.script("test -e mnt/convert/letter -a -e mnt/convert/note")
+	n.expect("convert/letter", "B\n")
+	n.expect("book/book.log", "a\nb\n") // without a result, the lines are what the function is for
+}
+
+func TestExportOfTableInStateGainsNoReader(t *testing.T) {
+	testkit.NeedRoot(t)
+	n := startNode(t)
+	n.script(`chmod 755 .; mkdir mnt/in
+		echo 'cat "$1" >>table.csv; sort table.csv >"$2/export-$(wc -l <table.csv).csv"; cat "$1" >"$2/$(basename "$1")"' >all.sh`)
+	n.inFolder(`wakefs function new all --in /in --out /out --flat -- bash all.sh {file} {out}
+		wakefs function install ./all --allow --yes`)
+	n.deploy("sum", handler("//wake:on ready /in/* /ask/*", `const table = "/state/sum/table"
+		rows, _ := c.ReadText(table)
+		switch e.Path {
+		case "/ask/copy":
+			return c.WriteFile("/sums/1", []byte(rows))
+		case "/ask/move":
+			return c.Rename(table, "/sums/2")
+		case "/ask/anew":
+			return c.WriteFile("/sums/3", []byte(rows))
+		}
+		row, err := c.ReadText(e.Path)
+		if err != nil { return err }
+		if err := c.MkdirAll("/state/sum"); err != nil { return err }
+		if err := c.Chmod("/state/sum", 0o700); err != nil { return err }
+		return c.WriteFile(table, []byte(rows+row))`))
+
+	n.eachThenWait("echo soup >in/a", "umask 077; echo salary >in/b; chown 1001 in/b", "echo lunch >in/c")
+	n.eachThenWait("mkdir ask; touch ask/copy", "touch ask/move", "echo tea >in/d", "touch ask/anew")
+	n.expect("out/export-3.csv", "lunch\nsalary\nsoup\n")
+	n.expect("sums/2", "soup\nsalary\nlunch\n")
+	n.wantReaders(1002, "out/export-1.csv out/c sums/3", "out/export-2.csv out/export-3.csv sums/1 sums/2")
+	n.shows("function logs sum", `"/sums/1" is closed`, `"/state/sum/table"`)
+}
+
+func TestOpenTableShowsNoPrivateRow(t *testing.T) {
+	n := startNode(t)
+	n.deploy("book", booking("//wake:on ready /in/*", ""))
+	n.eachThenWait("mkdir in; printf public >in/a")
+
+	held, err := os.Open(n.path("book"))
+	n.must(err)
+	defer held.Close()
+	n.eachThenWait("umask 077; printf secret >in/b", "mv in/b in/c", "printf more >in/d")
+	n.expect("book", "public secret more ")
+
+	if seen, err := io.ReadAll(held); strings.Contains(string(seen), "secret") {
+		t.Errorf("the descriptor reads %q (%v)", seen, err)
+	}
+}
+
+func TestOpenLogLosesNoLine(t *testing.T) {
+	n := startNode(t)
+	n.deploy("book", booking("//wake:on ready /in/*", ""))
+	log, err := os.OpenFile(n.path("book"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	n.must(err)
+	_, err = log.WriteString("first ")
+	n.must(err)
+	n.must(log.Sync())
+
+	n.eachThenWait("mkdir in; umask 077; printf secret >in/b")
+	_, err = log.WriteString("last")
+	n.must(err)
+	n.must(log.Close())
+	n.expect("book", "first secret last")
+}

@@ -1,0 +1,171 @@
+package host
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/triggers/internal/result"
+)
+
+// The state is no source, or a counter there would close each result to all other senders. But a
+// table in the state has the rows of earlier calls, and an export would publish them. So a file of
+// the state remembers the closed files that have gone into it, and these limit the readers of an
+// export: an output that is named after none of the call's files.
+
+// sourcesXattr has the origins that have gone into a file of the state.
+const sourcesXattr = "user.wakefs.sources"
+
+// maxSourcesXattr bounds its value, in bytes. In place of more origins, it has one that admits only
+// the function's user.
+const maxSourcesXattr = 16 << 10
+
+// noteTable records that the call has read a file of its state, or has moved one out of it.
+func (h *Host) noteTable(name string, a *fs.Attr) {
+	if a.HasXattr && !h.isProgramCache(name) {
+		put(&h.inputs.tables, name, a.Ino)
+	}
+}
+
+// addMovedTables adds the tables that the call has moved out of its state, as exports.
+func (h *Host) addMovedTables(outputs []*output) []*output {
+	for _, m := range h.outputs.moves {
+		if !h.inState(m.from) || h.inState(m.to) {
+			continue
+		}
+		a, err := h.paths.Resolve(h.ctx, m.to, true)
+		if err != nil || a.Ino != m.ino || !a.HasXattr { // the call has moved it on, or it has no sources
+			continue
+		}
+
+		h.noteTable(m.from, &a)
+		if !slices.Contains(outputs, h.outputs.byIno[a.Ino]) {
+			outputs = append(outputs, &output{ino: a.Ino, paths: []string{m.to}, links: int(a.Nlink), hadXattr: true})
+		}
+	}
+	return outputs
+}
+
+// sourcesOfTables returns the closed files that have gone into the tables of the call.
+func (h *Host) sourcesOfTables() (closed closedFiles, err error) {
+	for _, name := range slices.Sorted(maps.Keys(h.inputs.tables)) {
+		// Outside the transaction, the inode is as it was. If it changes, the call conflicts.
+		value, err := h.storedSources(h.meta, h.inputs.tables[name])
+		if err != nil {
+			return closed, err
+		}
+		for _, o := range h.decodeOrigins(value) {
+			closed.add(o, name, false)
+		}
+	}
+	return closed, nil
+}
+
+func (h *Host) storedSources(from acl.Source, ino fs.Ino) ([]byte, error) {
+	value, err := from.GetXattr(h.ctx, ino, sourcesXattr)
+	if kind := fs.KindOf(err); kind == fs.KindNoAttr || kind == fs.KindNotFound || kind == fs.KindAccess {
+		return nil, nil
+	}
+	return value, err
+}
+
+// isExport reports whether the sources of the call's tables limit the readers of an output. They do
+// not if the function itself has named other sources.
+func (h *Host) isExport(out *output) bool {
+	if len(h.outputs.tableSources.origins) == 0 || out.isNamed && len(out.programs) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(out.paths, func(name string) bool {
+		return !h.inState(name) && !h.isEventFile(name) && len(h.namesakes(name, nil)) == 0
+	})
+}
+
+// recordSources sets sourcesXattr if an output is in the state.
+func (h *Host) recordSources(out *output) (err error) {
+	if !slices.ContainsFunc(out.paths, h.inState) || slices.ContainsFunc(out.paths, h.isProgramCache) {
+		return nil
+	}
+
+	var stored []byte
+	if out.hadXattr {
+		if stored, err = h.storedSources(h.spec, out.ino); err != nil {
+			return err
+		}
+	}
+	var kept []origin
+	if !out.isFresh {
+		kept = h.decodeOrigins(stored)
+	}
+	var all closedFiles
+	for _, o := range slices.Concat(kept, h.outputs.tableSources.origins, h.inputs.closed.origins) {
+		all.add(o, "", true)
+	}
+
+	op := &fs.SetXattr{Ino: out.ino, Name: sourcesXattr, Value: encodeOrigins(all.origins)}
+	switch {
+	case bytes.Equal(op.Value, stored):
+		return nil
+	case len(op.Value) == 0:
+		op.Flags = fs.XattrRemove
+	case len(op.Value) > maxSourcesXattr:
+		op.Value = encodeOrigins(h.ownOrigin())
+	}
+
+	err = h.c.SetXattr(h.ctx, &h.cred, op)
+	if fs.KindOf(err) == fs.KindAccess { // the function has made the file read-only, so it is no table
+		return nil
+	}
+	return err
+}
+
+// ownOrigin returns an origin that admits only the function's user.
+func (h *Host) ownOrigin() []origin {
+	return []origin{{file: result.Inode{Attr: fs.Attr{Mode: 0o600, UID: h.cred.UID, GID: h.cred.GID}}}}
+}
+
+func encodeOrigins(origins []origin) (b []byte) {
+	appendAccess := func(n *result.Inode) {
+		b = fs.AppendUint(fs.AppendUint(fs.AppendUint(b, n.Mode), n.UID), n.GID)
+		b = fs.AppendBytes(b, n.List().Bytes())
+	}
+	for _, o := range origins {
+		appendAccess(&o.file)
+		b = fs.AppendUint(b, uint64(len(o.dirs)))
+		for i := range o.dirs {
+			appendAccess(&o.dirs[i])
+			b = fs.AppendUint(b, o.dirs[i].Ino)
+		}
+	}
+	return b
+}
+
+// decodeOrigins takes a damaged value for the strictest, since a user may have set it.
+func (h *Host) decodeOrigins(value []byte) (origins []origin) {
+	d := fs.Decoder{B: value}
+	access := func() (n result.Inode) {
+		n.Mode, n.UID, n.GID = d.Uint32(), d.Uint32(), d.Uint32()
+		list, err := acl.Parse(d.Bytes())
+		if err != nil {
+			d.Err = err
+		} else if !slices.Equal(list, acl.FromMode(n.Mode)) {
+			n.ACL = list
+		}
+		return n
+	}
+
+	for len(d.B) > 0 && d.Err == nil {
+		o := origin{file: access()}
+		for left := d.Uint(); left > 0 && d.Err == nil; left-- {
+			dir := access()
+			dir.Ino = fs.Ino(d.Uint())
+			o.dirs = append(o.dirs, dir)
+		}
+		origins = append(origins, o)
+	}
+	if d.Err != nil {
+		return h.ownOrigin()
+	}
+	return origins
+}
