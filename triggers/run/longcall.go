@@ -111,6 +111,12 @@ func (r *Runner) follow(ctx context.Context, l *LiveHost, call []fs.Invocation) 
 			r.waiting(l.id, on)
 		}
 	}
+	l.FollowRenames(func(name string) string {
+		if !l.hasSent.Load() {
+			return name
+		}
+		return r.presentPath(ctx, l.spec, call, name)
+	})
 	r.live.mu.Lock()
 	if r.live.all == nil {
 		r.live.all = make(map[*LiveHost]struct{})
@@ -118,21 +124,21 @@ func (r *Runner) follow(ctx context.Context, l *LiveHost, call []fs.Invocation) 
 	r.live.all[l] = struct{}{}
 	r.live.mu.Unlock()
 
-	ctx, cancel := context.WithCancelCause(ctx)
+	running, cancel := context.WithCancelCause(ctx)
 	checked := make(chan struct{})
 	first := time.AfterFunc(CheckEvery, func() { // most calls need no goroutine
 		defer close(checked)
 		for {
 			began := time.Now()
-			if r.Overtaken(ctx, l, call) {
+			if r.Overtaken(running, l, call) {
 				cancel(errOvertaken)
 			}
-			if fs.Sleep(ctx, max(CheckEvery, checkShare*time.Since(began))) != nil {
+			if fs.Sleep(running, max(CheckEvery, checkShare*time.Since(began))) != nil {
 				return
 			}
 		}
 	})
-	return ctx, func() {
+	return running, func() {
 		cancel(nil)
 		if !first.Stop() {
 			<-checked

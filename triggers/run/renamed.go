@@ -12,14 +12,34 @@ import (
 
 // A request cannot be taken back. If a call that has sent its file conflicted because the file was
 // renamed meanwhile, the arrival under the new name would send the file again. So such a call
-// commits as if it had ended before the rename, and its record spares the file that arrival.
+// commits as if it had ended before the rename, and its record spares the file that arrival. If
+// it goes on to move or remove the file, it finds the file under the former name.
+
+// followsNames reports whether a function asks for renames, and so for a call under each name.
+func followsNames(spec *script.Spec) bool {
+	return slices.ContainsFunc(spec.Rules, func(r script.Rule) bool { return slices.Contains(r.Events, wake.Rename) })
+}
+
+// presentPath returns the path to which the file of an arrival has been renamed since a call began,
+// or else name. A file that has left the rules is not the function's any more.
+func (r *Runner) presentPath(ctx context.Context, spec *script.Spec, call []fs.Invocation, name string) string {
+	i := slices.IndexFunc(call, func(inv fs.Invocation) bool { return inv.Event.Path == name })
+	if i < 0 || call[i].Event.Type != fs.EventArrive || call[i].Event.Step > 0 || followsNames(spec) {
+		return name
+	}
+
+	a, now, ok := r.hasOnlyMoved(ctx, &call[i].Event)
+	if !ok || !a.IsRegular() || a.Nlink != 1 || !spec.Wakes(wake.Arrive, now, "") {
+		return name
+	}
+	return now
+}
 
 // overRenames returns tx without the preconditions on the names of its files that have moved with
 // their content and rights unchanged, or nil if there is none. A name that the call itself changes
 // stays a precondition.
 func (r *Runner) overRenames(ctx context.Context, spec *script.Spec, call []fs.Invocation, tx *fs.Tx) *fs.Tx {
-	followsNames := slices.ContainsFunc(spec.Rules, func(r script.Rule) bool { return slices.Contains(r.Events, wake.Rename) })
-	if followsNames || len(tx.Pre) == 0 || tx.Pre[0].Ino == 0 { // a read view has its own rules
+	if followsNames(spec) || len(tx.Pre) == 0 || tx.Pre[0].Ino == 0 { // a read view has its own rules
 		return nil
 	}
 
@@ -37,8 +57,8 @@ func (r *Runner) overRenames(ctx context.Context, spec *script.Spec, call []fs.I
 		if e.Type != fs.EventArrive || e.Step > 0 || ino != e.Ino {
 			continue
 		}
-		if content, ok := r.hasOnlyMoved(ctx, e); ok {
-			moved[ino] = content
+		if a, _, ok := r.hasOnlyMoved(ctx, e); ok {
+			moved[ino] = a.DataVersion
 			for _, at := range way {
 				former[at] = true
 			}
@@ -81,14 +101,14 @@ func wayTo(read map[dentry]fs.Ino, path string) (way []dentry, ino fs.Ino) {
 }
 
 // hasOnlyMoved reports whether the file of an arrival has another path now, and the same owner and
-// mode. content is its DataVersion. After an error the call keeps its conflict.
-func (r *Runner) hasOnlyMoved(ctx context.Context, e *fs.Event) (content fs.Version, ok bool) {
+// mode. After an error the call keeps its conflict.
+func (r *Runner) hasOnlyMoved(ctx context.Context, e *fs.Event) (a fs.Attr, now string, ok bool) {
 	a, err := r.o.Meta.GetAttr(ctx, e.Ino)
 	if err != nil || a.Mode != e.Mode || a.UID != e.UID || a.GID != e.GID {
-		return 0, false
+		return a, "", false
 	}
-	now, err := r.o.Meta.Path(ctx, e.Ino)
-	return a.DataVersion, err == nil && now != e.Path
+	now, err = r.o.Meta.Path(ctx, e.Ino)
+	return a, now, err == nil && now != e.Path
 }
 
 func namesChangedBy(op fs.Op) []dentry {

@@ -49,7 +49,7 @@ func (h *Host) Link(old, name string) error {
 // neither does the folder in which the call has written a file, since finish decides about that.
 func (h *Host) guard(old, name string, move func(old, name string) error) error {
 	isExempt := h.inWork(old) || h.inWork(name) || h.own.has(old) || h.inState(old) || h.publishes(name)
-	if isExempt || path.Dir(old) == path.Dir(name) {
+	if isExempt || path.Dir(h.paths.present(old)) == path.Dir(h.paths.present(name)) {
 		return move(old, name)
 	}
 

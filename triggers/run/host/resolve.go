@@ -34,6 +34,19 @@ type Resolver struct {
 	// ownFiles is set if wake.FilesDir holds the function's files, which have no inodes.
 	ownFiles bool
 	cache    *cache // that of Client, or nil
+	// renamed, if set, returns the path that is resolved in place of another.
+	renamed func(path string) string
+}
+
+// FollowRenames lets the call find a file by its former path. present returns the path that the
+// file has now, or its argument.
+func (h *Host) FollowRenames(present func(path string) string) { h.paths.renamed = present }
+
+func (r *Resolver) present(path string) string {
+	if r.renamed == nil {
+		return path
+	}
+	return r.renamed(path)
 }
 
 // A Trail is the inodes from the root to a file, without symbolic links.
@@ -75,7 +88,7 @@ func (r *Resolver) Parent(ctx context.Context, path string) (dir fs.Attr, base s
 
 // parentFor is Parent for an operation on the last name of the path that the fence must admit.
 func (r *Resolver) parentFor(ctx context.Context, what access, path string) (dir fs.Attr, base string, err error) {
-	path = strings.TrimRight(path, "/")
+	path = r.present(strings.TrimRight(path, "/"))
 	i := strings.LastIndexByte(path, '/')
 	if i < 0 {
 		return dir, "", fs.E("resolve", fs.KindInvalid, path, nil)
@@ -104,6 +117,7 @@ func (r *Resolver) Trail(ctx context.Context, path string, follow bool) (Trail, 
 
 // walk resolves an absolute path. Unless the walk could not begin, it is returned with the error.
 func (r *Resolver) walk(ctx context.Context, path string, follow bool) (*walk, error) {
+	path = r.present(path)
 	w, err := r.begin(ctx, path)
 	if err != nil {
 		return nil, err
