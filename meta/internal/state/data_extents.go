@@ -249,7 +249,7 @@ func (t *txn) cut(n *inode, off, end int64) (covered int64, err error) {
 func (t *txn) overwrite(n *inode, off, end int64) error {
 	covered, err := t.cut(n, off, end)
 	hasArrivedSince := n.Arrived != 0 && n.Arrived >= n.Overwritten
-	if covered > 0 && hasArrivedSince && t.events.wants(fs.EventReady) && t.revised() {
+	if covered > 0 && hasArrivedSince && t.events.wants(fs.EventArrive) && t.revised() {
 		n.Overwritten = n.Version + 1
 	}
 	return err

@@ -58,7 +58,10 @@ func (t *txn) findInput(ack *fs.Ack, inv *fs.Invocation) (err error) {
 		t.call.inputs = make(map[fs.InvocationID]fs.Ino)
 	}
 	_, t.call.inputs[inv.ID], err = entryAt(t.v, inv.Event.Path)
-	return orElse(err, t.refuseRepetition(inv))
+	if err := orElse(err, t.refuseRepetition(inv)); err != nil {
+		return err
+	}
+	return t.noteLossAtCall(*inv, t.call.inputs[inv.ID])
 }
 
 // examineCall returns t.call with all fields set.

@@ -21,7 +21,9 @@ import (
 //	it was appended to, or renamed within the rules             a later arrival stands for it
 //	it was deleted, with its own bytes                          that was meant
 //
-// The same holds for the mates that the file had at its arrival, if they are overwritten.
+// The same holds for the other files that its unit had at the arrival, if they are overwritten.
+// Under `arrive`, and for a file beside a marker, no arrival is dropped, so the Tx of the call looks
+// instead (noteLossAtCall).
 //
 // The dead letter of a failed call stands for its version too. That version is lost if it has
 // been overwritten when the letter ends: nothing tells a correction from the next delivery.
@@ -61,10 +63,15 @@ func (ev *txEvents) announce(w *subscriber, s *stats, inv *fs.Invocation, n *ino
 		return err
 	}
 
-	hasReady := slices.ContainsFunc(w.on, func(p pattern) bool { return p.types&fs.EventReady != 0 })
-	a.Indexed = a.Whole && n.IsRegular() && hasReady
-	a.Mates, err = ev.announceMates(w, inv.Event.Path)
+	a.Indexed = a.Whole && n.IsRegular() && w.hasRuleWith(fs.EventReady)
+	if w.hasParts() || n.IsDir() {
+		a.Mates, err = ev.announceParts(w, s, inv.Event.Path, n.IsDir())
+	}
 	return err
+}
+
+func (w *subscriber) hasRuleWith(types fs.EventType) bool {
+	return slices.ContainsFunc(w.on, func(p pattern) bool { return p.types&types != 0 })
 }
 
 func (ev *txEvents) versionOf(n *inode) (fs.Announced, error) {
@@ -83,16 +90,24 @@ func (ev *txEvents) versionOf(n *inode) (fs.Announced, error) {
 	return a, nil
 }
 
-// announceMates returns fs.Announced.Mates for a head. lostMates reads it.
-func (ev *txEvents) announceMates(w *subscriber, head string) (string, error) {
+// maxAnnouncedParts bounds the entries of a unit's folders that an arrival looks at. It is low,
+// because each further file of a unit makes the unit arrive again.
+const maxAnnouncedParts = 32
+
+// announceParts returns fs.Announced.Mates for a head. lostMates reads it.
+func (ev *txEvents) announceParts(w *subscriber, s *stats, head string, isFolder bool) (string, error) {
+	parts, _, err := w.findParts(ev.v, head, isFolder, maxAnnouncedParts)
+	if err != nil {
+		return "", err
+	}
+
 	var b []byte
-	for _, need := range w.needs {
-		p := w.matePath(need, head)
-		n, _, err := ev.find(p)
+	for _, p := range parts {
+		n, err := ev.unusedPart(w, s, p)
 		if err != nil {
 			return "", err
 		}
-		if n == nil || !n.IsRegular() || p == head {
+		if n == nil {
 			continue
 		}
 
@@ -101,14 +116,34 @@ func (ev *txEvents) announceMates(w *subscriber, head string) (string, error) {
 			return "", err
 		}
 		if a.Whole {
-			b = fs.AppendInt(fs.AppendUint(fs.AppendBytes(b, p), n.Ino), n.Size)
+			b = fs.AppendInt(fs.AppendUint(fs.AppendBytes(b, p.path), n.Ino), n.Size)
 			b = fs.AppendUint(fs.AppendUint(b, a.Content), a.Overwritten)
 		}
 	}
 	return string(b), nil
 }
 
-// lostMates returns an arrival for each announced mate of a head that no file has any more. A mate
+// unusedPart returns the file of a part, or nil if a call has used it, or if the function's owner
+// may not know its name.
+func (ev *txEvents) unusedPart(w *subscriber, s *stats, p part) (*inode, error) {
+	n, folders, err := ev.find(p.path)
+	if err != nil || n == nil || p.isMate {
+		return n, err
+	}
+	if w.restricted {
+		if visible, err := ev.sees(w, p.path, folders); !visible || err != nil {
+			return nil, err
+		}
+	}
+
+	list, err := getOutcomes(ev.v, n.Ino)
+	if slices.ContainsFunc(list, func(o outcome) bool { return o.ledger == s.id.parts() && o.coversContent(n) }) {
+		return nil, err
+	}
+	return n, err
+}
+
+// lostMates returns an arrival for each announced part of a head that no file has any more. A mate
 // that has only moved lets its head wait.
 func (t *txn) lostMates(head *fs.Invocation) (list []fs.Invocation, err error) {
 	for d := (fs.Decoder{B: []byte(head.Announced.Mates)}); len(d.B) > 0; {
@@ -188,9 +223,14 @@ func (t *txn) noteLoss(op *fs.Requeue, id fs.InvocationID) error {
 	if !isFailedVersion && (inv.Dead || !op.Drop) {
 		return nil
 	}
+	return t.noteLostVersions(op, &inv)
+}
+
+// noteLostVersions stores the versions of an arrival and of its parts that are lost.
+func (t *txn) noteLostVersions(op *fs.Requeue, inv *fs.Invocation) error {
 	w, e := t.m.triggers.named(inv.Trigger), &inv.Event
 	// A person has seen the file of a letter that is retried.
-	if w == nil || !mayBeRepetition(&inv) || isSelfCaused(&inv) || inv.Retried() {
+	if w == nil || !mayBeRepetition(inv) || isSelfCaused(inv) || inv.Retried() {
 		return nil
 	}
 	s, err := t.queue.ledgerFor(w.name)
@@ -198,12 +238,12 @@ func (t *txn) noteLoss(op *fs.Requeue, id fs.InvocationID) error {
 		return err
 	}
 
-	if s.isConverter(w) || !w.wantsReady(e) {
+	if s.isConverter(w) || !w.wantsEachVersion(e) {
 		return nil
 	}
-	versions, err := t.lostMates(&inv)
+	versions, err := t.lostMates(inv)
 	if inv.Announced.Whole {
-		versions = slices.Insert(versions, 0, inv)
+		versions = slices.Insert(versions, 0, *inv)
 	}
 
 	consumes := s.habit.consumes || (op.MayConsume && !w.followsNames(e.Path))
@@ -214,7 +254,7 @@ func (t *txn) noteLoss(op *fs.Requeue, id fs.InvocationID) error {
 		}
 		if v.Error, err = t.describeLoss(w, s, v, successor, op.MaySend); err == nil && v.Error != "" {
 			err = t.storeLoss(s, v, consumes)
-		} else if i == 0 && isFailedVersion { // a new mate for the same head is a correction
+		} else if i == 0 && inv.Dead { // a new mate for the same head is a correction
 			break
 		}
 	}
@@ -238,12 +278,51 @@ func (t *txn) storeLoss(s *stats, letter *fs.Invocation, consumes bool) error {
 	return t.accountFor(s, letter, 0)
 }
 
-// wantsReady reports whether a rule with ready selects the path of an arrival.
-func (w *subscriber) wantsReady(e *fs.Event) bool {
-	if e.IsFolderArrival() {
+// wantsEachVersion reports whether the version of an arrival can be lost. A rule with `arrive`
+// counts unless the function also has `folder`, which `ready` includes. Such a function is a scanner
+// of what is there, or has chosen `arrive` for files other than its deliveries.
+func (w *subscriber) wantsEachVersion(e *fs.Event) bool {
+	switch {
+	case e.IsFolderArrival():
 		return w.selectsFolder(e.Path)
+	case w.hasRuleWith(fs.EventReady | fs.EventFolder):
+		return w.matches(fs.EventReady, e.Path)
 	}
-	return w.matches(fs.EventReady, e.Path)
+	return w.matches(fs.EventArrive, e.Path)
+}
+
+// noteLossAtCall is noteLoss for an arrival that gets a call, before the changes of that call.
+// atPath is the inode at its path, or 0.
+func (t *txn) noteLossAtCall(inv fs.Invocation, atPath fs.Ino) error {
+	w, a := t.m.triggers.named(inv.Trigger), &inv.Announced
+	s, err := t.queue.stat(inv.Trigger)
+	if err != nil || w == nil || s == nil || s.isConverter(w) {
+		return err
+	}
+
+	a.Whole = a.Whole && !w.hasRuleWith(fs.EventReady|fs.EventFolder)
+	if a.Whole {
+		a.Whole, err = t.hasMissedVersion(&inv, atPath)
+	}
+	if err != nil || (!a.Whole && a.Mates == "") {
+		return err
+	}
+	return t.noteLostVersions(&fs.Requeue{}, &inv)
+}
+
+// hasMissedVersion reports whether a call has looked at the path of its arrival, and has found
+// something else. A call that has not looked has needed only the event.
+func (t *txn) hasMissedVersion(inv *fs.Invocation, atPath fs.Ino) (bool, error) {
+	switch {
+	case atPath == 0:
+		return t.hasFoundGone(inv.Event.Path)
+	case !slices.ContainsFunc(t.tx.Pre, func(p fs.Pre) bool { return p.Child == atPath }):
+		return false, nil
+	case atPath != inv.Event.Ino:
+		return true, nil
+	}
+	n, err := t.inode(atPath)
+	return err == nil && !hasVersionOf(n, inv), err
 }
 
 // describeLoss says what has become of the version of an arrival, or returns "" unless it is lost.
@@ -484,7 +563,7 @@ func (t *txn) endLoss(s *stats, n *inode) error {
 }
 
 // noteHabit learns from a call, or from one of its steps, whether the function consumes its files.
-// A call that rejects its file, or gets an empty one, shows nothing.
+// A call that rejects its file, or gets an empty one or none, shows nothing.
 func (t *txn) noteHabit(op *fs.Ack, inv *fs.Invocation) error {
 	w, e := t.m.triggers.named(inv.Trigger), &inv.Event
 	isTelling := e.Type == fs.EventArrive && op.Report.Error == "" && !inv.GivenUp() && len(t.tx.Chain) > 0
@@ -507,8 +586,9 @@ func (t *txn) noteHabit(op *fs.Ack, inv *fs.Invocation) error {
 	}
 
 	consumes := took || (inv.AddedUp && !w.followsNames(e.Path))
-	showsConverter := !isKnown && !op.Again && e.Size > 0
-	if !(consumes || showsConverter) || !w.wantsReady(e) {
+	atPath, hasLooked := t.call.inputs[inv.ID]
+	showsConverter := !isKnown && !op.Again && e.Size > 0 && (atPath != 0 || !hasLooked)
+	if !(consumes || showsConverter) || !w.wantsEachVersion(e) {
 		return nil
 	}
 	s.habit = habit{version, consumes}

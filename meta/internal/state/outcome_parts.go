@@ -13,10 +13,10 @@ import (
 //
 //	all parts are used                           a repetition, which gets no call
 //	of a head and its mates, only some are used  a mixed pair, which waits for the others
+//	the first maxParts are used, and it moved    too large to tell, so it waits for a person
 //	anything else                                new, or a folder with a late file, which runs
 
-// maxParts bounds the entries of folders that are read for one unit. A larger unit is not known to
-// be a repetition.
+// maxParts bounds the entries of folders that are read for one unit.
 const maxParts = 1000
 
 // A part is a regular file of a unit, other than its head.
@@ -46,9 +46,9 @@ type partFinder struct {
 }
 
 // findParts returns the parts of the unit whose head has a path. The mates come first. isAll is
-// false if its folders have more than maxParts entries.
-func (w *subscriber) findParts(r kv.Reader, head string, isFolder bool) (list []part, isAll bool, err error) {
-	f := partFinder{judge: judge{r: r}, w: w, left: maxParts}
+// false if its folders have more than limit entries.
+func (w *subscriber) findParts(r kv.Reader, head string, isFolder bool, limit int) (list []part, isAll bool, err error) {
+	f := partFinder{judge: judge{r: r}, w: w, left: limit}
 	if _, f.head, err = entryAt(r, head); err != nil {
 		return nil, false, err
 	}
@@ -119,7 +119,7 @@ func (t *txn) findParts(ack *fs.Ack, inv *fs.Invocation) error {
 		t.call.parts = make(map[fs.InvocationID][]part)
 	}
 	var err error
-	t.call.parts[inv.ID], _, err = w.findParts(t.v, e.Path, e.IsFolderArrival())
+	t.call.parts[inv.ID], _, err = w.findParts(t.v, e.Path, e.IsFolderArrival(), maxParts)
 	return err
 }
 
@@ -240,7 +240,7 @@ func (w *subscriber) repetitionOfUnit(r kv.Reader, id ledgerID, a *arrival, n *i
 		return rep, nil
 	}
 
-	parts, isAll, err := w.findParts(r, a.path, n.IsDir())
+	parts, isAll, err := w.findParts(r, a.path, n.IsDir(), maxParts)
 	if err != nil {
 		return rep, err
 	}
@@ -270,8 +270,10 @@ func (w *subscriber) repetitionOfUnit(r kv.Reader, id ledgerID, a *arrival, n *i
 	switch {
 	case last == nil || isAnyNew:
 		return rep, nil
-	case isAll:
+	case isAll || last.call > a.id: // a call since this arrival has had all that it brought
 		return fs.Repetition{Call: last.call}, nil
+	case a.isMoved:
+		return rep, nil
 	}
 	return fs.Repetition{}, nil
 }
