@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -65,7 +66,7 @@ func (ev *txEvents) announce(w *subscriber, s *stats, inv *fs.Invocation, n *ino
 
 	a.Indexed = a.Whole && n.IsRegular() && w.hasRuleWith(fs.EventReady)
 	if w.hasParts() || n.IsDir() {
-		a.Mates, err = ev.announceParts(w, s, inv.Event.Path, n.IsDir())
+		a.Mates, err = ev.announceParts(w, s, inv.Event.Path, n)
 	}
 	return err
 }
@@ -95,8 +96,8 @@ func (ev *txEvents) versionOf(n *inode) (fs.Announced, error) {
 const maxAnnouncedParts = 32
 
 // announceParts returns fs.Announced.Mates for a head. lostMates reads it.
-func (ev *txEvents) announceParts(w *subscriber, s *stats, head string, isFolder bool) (string, error) {
-	parts, _, err := w.findParts(ev.v, head, isFolder, maxAnnouncedParts)
+func (ev *txEvents) announceParts(w *subscriber, s *stats, at string, head *inode) (string, error) {
+	parts, err := ev.firstParts(w, at, head)
 	if err != nil {
 		return "", err
 	}
@@ -121,6 +122,28 @@ func (ev *txEvents) announceParts(w *subscriber, s *stats, head string, isFolder
 		}
 	}
 	return string(b), nil
+}
+
+// firstParts is findParts within maxAnnouncedParts, for a Tx that has not stored its inodes yet.
+func (ev *txEvents) firstParts(w *subscriber, at string, head *inode) ([]part, error) {
+	paths := []string{at}
+	if !head.IsDir() {
+		paths = w.partsOf(at)
+	}
+
+	f := partFinder{judge: judge{r: ev.v}, w: w, head: head.Ino, left: maxAnnouncedParts}
+	for _, p := range paths {
+		n, _, err := ev.find(p)
+		if n != nil && n.IsDir() {
+			err = f.addFolder(n.Ino, p)
+		} else if n != nil && n.IsRegular() {
+			f.found = append(f.found, part{n.Ino, p, true})
+		}
+		if err != nil && !errors.Is(err, errTooManyParts) {
+			return nil, err
+		}
+	}
+	return f.found, nil
 }
 
 // unusedPart returns the file of a part, or nil if a call has used it, or if the function's owner

@@ -46,9 +46,9 @@ type partFinder struct {
 }
 
 // findParts returns the parts of the unit whose head has a path. The mates come first. isAll is
-// false if its folders have more than limit entries.
-func (w *subscriber) findParts(r kv.Reader, head string, isFolder bool, limit int) (list []part, isAll bool, err error) {
-	f := partFinder{judge: judge{r: r}, w: w, left: limit}
+// false if its folders have more than maxParts entries.
+func (w *subscriber) findParts(r kv.Reader, head string, isFolder bool) (list []part, isAll bool, err error) {
+	f := partFinder{judge: judge{r: r}, w: w, left: maxParts}
 	if _, f.head, err = entryAt(r, head); err != nil {
 		return nil, false, err
 	}
@@ -119,7 +119,7 @@ func (t *txn) findParts(ack *fs.Ack, inv *fs.Invocation) error {
 		t.call.parts = make(map[fs.InvocationID][]part)
 	}
 	var err error
-	t.call.parts[inv.ID], _, err = w.findParts(t.v, e.Path, e.IsFolderArrival(), maxParts)
+	t.call.parts[inv.ID], _, err = w.findParts(t.v, e.Path, e.IsFolderArrival())
 	return err
 }
 
@@ -240,7 +240,7 @@ func (w *subscriber) repetitionOfUnit(r kv.Reader, id ledgerID, a *arrival, n *i
 		return rep, nil
 	}
 
-	parts, isAll, err := w.findParts(r, a.path, n.IsDir(), maxParts)
+	parts, isAll, err := w.findParts(r, a.path, n.IsDir())
 	if err != nil {
 		return rep, err
 	}
