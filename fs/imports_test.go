@@ -194,7 +194,7 @@ var allowed = map[string]string{
 	"triggers/wake/wakemail":   "triggers/wake",
 	"triggers/wake/wakenet":    "triggers/wake",
 	"triggers/wake/wakerclone": "triggers/wake triggers/internal/filenames",
-	"triggers/wake/waketest":   "triggers/internal/memfs triggers/internal/wholefile triggers/wake",
+	"triggers/wake/waketest":   "triggers/internal/memfs triggers/internal/result triggers/internal/wholefile triggers/wake",
 	"triggers/watch": `
 		fs fs/funcapi triggers/deploy/registry triggers/dispatch/admit triggers/run/gate triggers/script`,
 	"triggers/worker": `

@@ -24,6 +24,58 @@ func (t *FS) RestrictResult(name string, from []string) error {
 // MoveGuarded serves [wake.Job.Done] and [wake.Job.Failed].
 func (t *FS) MoveGuarded(old, name string) error { return t.deriver().Move(old, name) }
 
+// Guard is result.Deriver.Guard.
+func (t *FS) Guard(old, name string, move func(old, name string) error) error {
+	return t.deriver().Guard(old, name, move)
+}
+
+// A Source has the permissions of a file and its directories at one moment.
+type Source struct {
+	trail  []*node        // from the root down to the file
+	inodes []result.Inode // one for each
+}
+
+// SourceAt returns the Source of the file at name.
+func (t *FS) SourceAt(name string) (Source, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	w := t.newWalker()
+	err := w.along(name, true)
+	s := Source{trail: w.trail}
+	for _, n := range s.trail {
+		s.inodes = append(s.inodes, n.inode())
+	}
+	return s, err
+}
+
+// Confine closes the file at name to the users who could not read all sources.
+func (t *FS) Confine(name string, sources []Source) error {
+	to, err := t.SourceAt(name)
+	if err != nil {
+		return err
+	}
+
+	var chains [][]result.Inode
+	for _, from := range sources {
+		last := len(from.trail) - 1
+		chain := []result.Inode{from.inodes[last]}
+		for i, dir := range from.trail[:last] {
+			if !slices.Contains(to.trail, dir) {
+				chain = append(chain, from.inodes[i])
+			}
+		}
+		chains = append(chains, chain)
+	}
+
+	last := len(to.inodes) - 1
+	file := &to.inodes[last]
+	list, err := t.deriver().Limit(chains, to.inodes[:last]).Apply(file)
+	if err != nil || slices.Equal(list, file.List()) {
+		return err
+	}
+	return resultFiles{t}.SetACL(name, list)
+}
+
 func (t *FS) deriver() *result.Deriver { return &result.Deriver{Files: resultFiles{t}} }
 
 // resultFiles is an FS as result.Files.

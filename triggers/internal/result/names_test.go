@@ -1,4 +1,4 @@
-package host
+package result
 
 import "testing"
 
@@ -24,7 +24,7 @@ func TestIsNamedAfter(t *testing.T) {
 		{"/site/data/SUMS", "/site/data/data.csv", false},
 		{"/out/-", "/in/€.csv", false},
 	} {
-		if got := isNamedAfter(tt.result, tt.file); got != tt.want {
+		if got := IsNamedAfter(tt.result, tt.file); got != tt.want {
 			t.Errorf("%s is named after %s: %v", tt.result, tt.file, got)
 		}
 	}

@@ -5,10 +5,9 @@ import (
 	iofs "io/fs"
 	"path"
 	"slices"
-	"strings"
-	"unicode"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/result"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -103,7 +102,7 @@ func (h *Host) checkMoves() error {
 
 	taken := map[string]move{}
 	for _, m := range h.outputs.moves {
-		if !isNamedAfter(m.to, m.from) || h.inState(m.to) || h.function.Overwrites(m.to) {
+		if !result.IsNamedAfter(m.to, m.from) || h.inState(m.to) || h.function.Overwrites(m.to) {
 			continue
 		}
 		if before, ok := taken[m.to]; ok && before.ino != m.ino && h.isEventFile(before.from) {
@@ -138,7 +137,7 @@ func (h *Host) namesakes(name string, from []string) []string {
 	if len(files) == 0 {
 		files = slices.Concat(from, h.work.events)
 	}
-	return slices.DeleteFunc(files, func(p string) bool { return p == name || h.inWork(p) || !isNamedAfter(name, p) })
+	return slices.DeleteFunc(files, func(p string) bool { return p == name || h.inWork(p) || !result.IsNamedAfter(name, p) })
 }
 
 // rivalInBatch returns the file of another event, if the call has made the result at name for that
@@ -175,7 +174,7 @@ func (h *Host) rivalOf(name string, earlier fs.Ino, out *output) (*fs.Origin, er
 		return nil, errors.Join(iofs.ErrInvalid, d.Err)
 	}
 
-	if made.Trigger != h.function.Name || made.Path == "" || made.Path == name || !isNamedAfter(name, made.Path) {
+	if made.Trigger != h.function.Name || made.Path == "" || made.Path == name || !result.IsNamedAfter(name, made.Path) {
 		return nil, nil
 	}
 	if h.inputs.inodes[made.Ino] || h.inputs.paths[made.Path] {
@@ -195,29 +194,4 @@ func (h *Host) eventIno(name string) fs.Ino {
 		return ino
 	}
 	return h.inoAt(name)
-}
-
-// isNamedAfter reports whether the path of a result has the words that a file's name has before its
-// first dot. The top folder does not count, nor do the folders that contain both.
-func isNamedAfter(result, file string) bool {
-	stem, _, _ := strings.Cut(strings.TrimLeft(path.Base(file), "."), ".")
-	words := wordsOf(stem)
-
-	names, above := strings.Split(result, "/"), strings.Split(path.Dir(file), "/")
-	skip := 2
-	for skip < len(above) && skip < len(names) && slices.Equal(names[:skip+1], above[:skip+1]) {
-		skip++
-	}
-	return slices.ContainsFunc(names[min(skip, len(names)-1):], func(name string) bool {
-		if strings.TrimSpace(words) == "" { // the stem has only signs
-			return stem != "" && strings.Contains(name, stem)
-		}
-		return strings.Contains(wordsOf(name), words)
-	})
-}
-
-// wordsOf returns the runs of letters and digits in a name, in lower case, between spaces.
-func wordsOf(name string) string {
-	isBreak := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsNumber(r) }
-	return " " + strings.Join(strings.FieldsFunc(strings.ToLower(name), isBreak), " ") + " "
 }

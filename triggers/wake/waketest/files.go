@@ -20,7 +20,11 @@ func (h *Host) ReadDir(name, after string, limit int) ([]wake.Attr, error) {
 
 // Open implements wake.Host.
 func (h *Host) Open(name string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostFile, wake.Attr, error) {
-	return h.files.Open(name, flag, perm)
+	f, a, err := h.files.Open(name, flag, perm)
+	if err != nil {
+		return nil, a, err
+	}
+	return f, a, h.noteOpen(name, flag, &a)
 }
 
 // Mkdir implements wake.Host.
@@ -30,7 +34,9 @@ func (h *Host) Mkdir(name string, perm fs.FileMode) error { return h.files.Mkdir
 func (h *Host) Remove(name string) error { return h.files.Remove(name) }
 
 // Rename implements wake.Host.
-func (h *Host) Rename(oldPath, newPath string) error { return h.files.Rename(oldPath, newPath) }
+func (h *Host) Rename(oldPath, newPath string) error {
+	return h.guard(oldPath, newPath, h.files.Rename)
+}
 
 // Symlink implements wake.Host.
 func (h *Host) Symlink(target, name string) error { return h.files.Symlink(target, name) }
@@ -39,7 +45,7 @@ func (h *Host) Symlink(target, name string) error { return h.files.Symlink(targe
 func (h *Host) Readlink(name string) (string, error) { return h.files.Readlink(name) }
 
 // Link implements wake.Host.
-func (h *Host) Link(oldPath, newPath string) error { return h.files.Link(oldPath, newPath) }
+func (h *Host) Link(oldPath, newPath string) error { return h.guard(oldPath, newPath, h.files.Link) }
 
 // SetAttr implements wake.Host.
 func (h *Host) SetAttr(name string, ch wake.Change) error { return h.files.SetAttr(name, ch) }
@@ -70,7 +76,11 @@ func (h *Host) Guards(source, result string) ([]wake.Attr, error) {
 
 // CreateResult serves [wake.Context.CreateFrom]. Tests do not call it.
 func (h *Host) CreateResult(name string, from []string) (wake.HostFile, error) {
-	return h.files.CreateResult(name, from)
+	f, err := h.files.CreateResult(name, from)
+	if err != nil {
+		return nil, err
+	}
+	return f, h.noteNamed(name)
 }
 
 // MoveGuarded serves [wake.Job.Done] and [wake.Job.Failed]. Tests do not call it.
@@ -78,7 +88,10 @@ func (h *Host) MoveGuarded(old, name string) error { return h.files.MoveGuarded(
 
 // RestrictResult serves [wake.Context.Inherit]. Tests do not call it.
 func (h *Host) RestrictResult(name string, from []string) error {
-	return h.files.RestrictResult(name, from)
+	if err := h.files.RestrictResult(name, from); err != nil {
+		return err
+	}
+	return h.noteNamed(name)
 }
 
 // ReadWhole implements wake.Host.

@@ -54,9 +54,12 @@ type Host struct {
 	Resuming bool
 	// OwnProblems has the texts of Context.SetProblem, by name, until they are taken back.
 	OwnProblems map[string]string
+	// Publish and Overwrite have the folders of //wake:publish and //wake:overwrite, for World.Call.
+	Publish, Overwrite []string
 
 	files *memfs.FS
-	mu    *sync.Mutex // guards the writes to Rejected, Postponed and OwnProblems; leaf lock
+	mu    *sync.Mutex // guards call, and the writes to Rejected, Postponed and OwnProblems; before files
+	call  *call       // nil outside World.Call
 }
 
 var _ wake.Host = (*Host)(nil)

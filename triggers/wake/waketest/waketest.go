@@ -3,7 +3,7 @@
 //
 //	func TestHandle(t *testing.T) {
 //		w := waketest.New(t, map[string]string{"/inbox/a.csv": "x,y\n1,2\n"})
-//		if err := Handle(w.Context, w.Arrive("/inbox/a.csv")); err != nil {
+//		if err := w.Call(Handle, w.Arrive("/inbox/a.csv")); err != nil {
 //			t.Fatal(err)
 //		}
 //		if got := w.Read("/outbox/a.json"); got != want { … }
@@ -39,7 +39,9 @@ type World struct {
 	*wake.Context
 	Host *Host
 
-	tb testing.TB
+	tb      testing.TB
+	origins map[string]origin // by the path of the result
+
 	mu sync.Mutex // guards logs; leaf lock
 	// logs holds the lines that the handler logged.
 	logs []string
@@ -49,7 +51,7 @@ type World struct {
 // that ends in a slash is a directory.
 func New(tb testing.TB, files map[string]string) *World {
 	tb.Helper()
-	w := &World{Host: NewHost(files, nil), tb: tb}
+	w := &World{Host: NewHost(files, nil), tb: tb, origins: map[string]origin{}}
 	w.Context = wake.NewContext(w.Host, wake.Invocation{
 		Trigger: "test", Attempt: 1, Key: Key, Budget: Budget, Started: Time,
 		Now: func() time.Time { return Time },
@@ -98,19 +100,24 @@ func (w *World) Write(name, data string) {
 func (w *World) Files() map[string]string {
 	w.tb.Helper()
 	files := map[string]string{}
+	w.eachFile(func(name string, _ wake.FileInfo) { files[name] = w.Read(name) })
+	return files
+}
+
+func (w *World) eachFile(visit func(name string, info wake.FileInfo)) {
+	w.tb.Helper()
 	err := w.Walk("/", func(name string, info wake.FileInfo) error {
 		if info.IsDir() && (name == wake.FilesDir || name == wake.WorkDir) {
 			return fs.SkipDir
 		}
 		if info.Type() == fs.FileMode(0) {
-			files[name] = w.Read(name)
+			visit(name, info)
 		}
 		return nil
 	})
 	if err != nil {
 		w.tb.Fatal(err)
 	}
-	return files
 }
 
 // Logs returns the lines that the handler has logged.

@@ -358,7 +358,7 @@ import (
 
 func TestHandle(t *testing.T) {
 	w := waketest.New(t, map[string]string{"/inbox/sample": "hello\n"})
-	if err := Handle(w.Context, w.Arrive("/inbox/sample")); err != nil {
+	if err := w.Call(Handle, w.Arrive("/inbox/sample")); err != nil {
 		t.Fatal(err)
 	}
 	for name, content := range w.Files() {
