@@ -104,6 +104,23 @@ func TestExportOfTableInStateGainsNoReader(t *testing.T) {
 	n.shows("function logs sum", `"/sums/1" is closed`, `"/state/sum/table"`)
 }
 
+func TestTeamReadsTheExportOfItsTable(t *testing.T) {
+	testkit.NeedRoot(t)
+	n := startNode(t)
+	n.deploy("sum", handler("//wake:on ready /team/in/**", `rows, _ := c.ReadText("/state/sum/table")
+		row, err := c.ReadText(e.Path)
+		if err != nil { return err }
+		if err := c.WriteFile("/state/sum/table", []byte(rows+row)); err != nil { return err }
+		return c.WriteFile("/team/all", []byte(rows+row))`))
+
+	// One record for each folder would be more than the table's attribute holds.
+	n.eachThenWait(`chmod 755 ..; install -d -m 2770 -g 1001 team team/in
+		for day in $(seq 200); do mkdir -m 2770 team/in/$day; printf x >team/in/$day/rows; done`)
+	n.expect("team/all", strings.Repeat("x", 200))
+	n.wantReaders(1001, "team/all", "")
+	n.wantReaders(1002, "", "team/all state/sum/table")
+}
+
 func TestOpenTableShowsNoPrivateRow(t *testing.T) {
 	n := startNode(t)
 	n.deploy("book", booking("//wake:on ready /in/*", ""))
@@ -123,11 +140,9 @@ func TestOpenTableShowsNoPrivateRow(t *testing.T) {
 func TestOpenLogLosesNoLine(t *testing.T) {
 	n := startNode(t)
 	n.deploy("book", booking("//wake:on ready /in/*", ""))
-	log, err := os.OpenFile(n.path("book"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	n.write("book", "first ")
+	log, err := os.OpenFile(n.path("book"), os.O_WRONLY|os.O_APPEND, 0)
 	n.must(err)
-	_, err = log.WriteString("first ")
-	n.must(err)
-	n.must(log.Sync())
 
 	n.eachThenWait("mkdir in; umask 077; printf secret >in/b")
 	_, err = log.WriteString("last")

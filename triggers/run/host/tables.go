@@ -98,12 +98,9 @@ func (h *Host) recordSources(out *output) (err error) {
 	if !out.isFresh {
 		kept = h.decodeOrigins(stored)
 	}
-	var all closedFiles
-	for _, o := range slices.Concat(kept, h.outputs.tableSources.origins, h.inputs.closed.origins) {
-		all.add(o, "", true)
-	}
+	all := slices.Concat(kept, h.outputs.tableSources.origins, h.inputs.closed.origins)
 
-	op := &fs.SetXattr{Ino: out.ino, Name: sourcesXattr, Value: encodeOrigins(all.origins)}
+	op := &fs.SetXattr{Ino: out.ino, Name: sourcesXattr, Value: encodeOrigins(all)}
 	switch {
 	case bytes.Equal(op.Value, stored):
 		return nil
@@ -125,20 +122,31 @@ func (h *Host) ownOrigin() []origin {
 	return []origin{{file: result.Inode{Attr: fs.Attr{Mode: 0o600, UID: h.cred.UID, GID: h.cred.GID}}}}
 }
 
+// encodeOrigins keeps one origin for each set of permissions, so that a team's folder for each day
+// adds nothing.
 func encodeOrigins(origins []origin) (b []byte) {
-	appendAccess := func(n *result.Inode) {
-		b = fs.AppendUint(fs.AppendUint(fs.AppendUint(b, n.Mode), n.UID), n.GID)
-		b = fs.AppendBytes(b, n.List().Bytes())
-	}
+	seen := map[string]bool{}
 	for _, o := range origins {
-		appendAccess(&o.file)
-		b = fs.AppendUint(b, uint64(len(o.dirs)))
+		access := fs.AppendUint(appendAccess(nil, &o.file), uint64(len(o.dirs)))
 		for i := range o.dirs {
-			appendAccess(&o.dirs[i])
+			access = appendAccess(access, &o.dirs[i])
+		}
+		if seen[string(access)] {
+			continue
+		}
+
+		seen[string(access)] = true
+		b = append(b, access...)
+		for i := range o.dirs {
 			b = fs.AppendUint(b, o.dirs[i].Ino)
 		}
 	}
 	return b
+}
+
+func appendAccess(b []byte, n *result.Inode) []byte {
+	b = fs.AppendUint(fs.AppendUint(fs.AppendUint(b, n.Mode), n.UID), n.GID)
+	return fs.AppendBytes(b, n.List().Bytes())
 }
 
 // decodeOrigins takes a damaged value for the strictest, since a user may have set it.
@@ -158,9 +166,10 @@ func (h *Host) decodeOrigins(value []byte) (origins []origin) {
 	for len(d.B) > 0 && d.Err == nil {
 		o := origin{file: access()}
 		for left := d.Uint(); left > 0 && d.Err == nil; left-- {
-			dir := access()
-			dir.Ino = fs.Ino(d.Uint())
-			o.dirs = append(o.dirs, dir)
+			o.dirs = append(o.dirs, access())
+		}
+		for i := range o.dirs {
+			o.dirs[i].Ino = fs.Ino(d.Uint())
 		}
 		origins = append(origins, o)
 	}
