@@ -23,8 +23,8 @@ import (
 //	it was deleted, with its own bytes                          that was meant
 //
 // The same holds for the other files that its unit had at the arrival, if they are overwritten.
-// Under `arrive`, and for a file beside a marker, no arrival is dropped, so the Tx of the call looks
-// instead (noteLossAtCall).
+// Under `arrive`, and for a file beside a marker, no arrival is dropped, so the Tx of the call
+// looks instead (noteLossAtCall).
 //
 // The dead letter of a failed call stands for its version too. That version is lost if it has
 // been overwritten when the letter ends: nothing tells a correction from the next delivery.
@@ -302,8 +302,8 @@ func (t *txn) storeLoss(s *stats, letter *fs.Invocation, consumes bool) error {
 }
 
 // wantsEachVersion reports whether the version of an arrival can be lost. A rule with `arrive`
-// counts unless the function also has `folder`, which `ready` includes. Such a function is a scanner
-// of what is there, or has chosen `arrive` for files other than its deliveries.
+// counts unless the function also has `folder`, which `ready` includes. Such a function is a
+// scanner of what is there, or has chosen `arrive` for files other than its deliveries.
 func (w *subscriber) wantsEachVersion(e *fs.Event) bool {
 	switch {
 	case e.IsFolderArrival():
@@ -495,11 +495,38 @@ func (t *txn) trashPathOf(inv *fs.Invocation) (string, error) {
 // addLostLetter stores the dead letter of a lost version. It gets a new ID, because readers of the
 // queue look at each ID once.
 func (t *txn) addLostLetter(s *stats, letter *fs.Invocation) error {
-	letter.ID, letter.Trigger = t.c.NextInvocation, s.name
+	letter.Trigger = s.name
+	if isKnown, err := t.hasLostLetter(s, letter); isKnown || err != nil {
+		return err
+	}
+
+	letter.ID = t.c.NextInvocation
 	t.c.NextInvocation++
 	s.Dead++
 	t.queue.putInvocation(tagLetter, letter)
 	return t.accountFor(s, letter, letter.ID)
+}
+
+// maxLettersTried bounds the latest dead letters in which hasLostLetter looks.
+const maxLettersTried = 64
+
+// hasLostLetter reports whether a version has its letter already. Several arrivals of a unit list
+// one version of a part, and the part remembers only its last loss.
+func (t *txn) hasLostLetter(s *stats, lost *fs.Invocation) (found bool, err error) {
+	if s.Dead == 0 {
+		return false, nil
+	}
+
+	left := maxLettersTried
+	err = scan(t.v, key1(nil, tagLetter, lost.ID), key1(nil, tagLetter, t.c.NextInvocation), true, func(k, v []byte) (bool, error) {
+		var letter fs.Invocation
+		err := parse(k, v, letter.Decode)
+		isSame := letter.Event.Ino == lost.Event.Ino && letter.Announced.Content == lost.Announced.Content
+		found = isSame && letter.Trigger == lost.Trigger && letter.Lost()
+		left--
+		return !found && left > 0, err
+	})
+	return found, err
 }
 
 // accountFor notes with the file of an arrival that its version needs no further letter. The other

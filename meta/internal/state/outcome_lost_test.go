@@ -344,3 +344,19 @@ func TestWhichPartsOfAFailedPairAreLost(t *testing.T) {
 		c.wantLost(want)
 	}
 }
+
+func TestVersionOfAPartGetsOneLetter(t *testing.T) {
+	c := newClerk(t, fs.Match{Events: readyEvents, Globs: []string{"/in/*.csv"}, Needs: []string{"{stem}.xml"}})
+	c.send("/in/a.xml", "monday")
+	c.send("/in/a.csv", "x")
+	c.extend("/in/a.csv", "y")
+	c.send("/in/a.xml", "tuesday")
+	c.send("/in/a.xml", "friday")
+
+	// The first arrival ends last, as when its call was under way.
+	list := c.waiting()
+	for _, inv := range []fs.Invocation{list[1], list[2], list[0]} {
+		c.do(&fs.Requeue{IDs: []fs.InvocationID{inv.ID}, Drop: true, Overtaken: true, MayConsume: true})
+	}
+	c.wantLost("monday tuesday")
+}

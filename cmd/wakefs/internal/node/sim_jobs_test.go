@@ -93,6 +93,7 @@ func (w *workshop) run() {
 
 	w.awaitIdle(o)
 	w.judgeSteps(o)
+	w.dropLostParts(o)
 	w.judgeLetters(o)
 	w.judgeShipments()
 	w.judgeJunk()

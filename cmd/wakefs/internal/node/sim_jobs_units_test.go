@@ -321,6 +321,40 @@ func (w *workshop) resultsOf(rng *rand.Rand, s *shipment) (lines []string) {
 	return lines
 }
 
+// dropLostParts checks the letters of lost versions in the folders of shipments, and drops them.
+// Each needs a version of its own that no call has read.
+func (w *workshop) dropLostParts(o operator) {
+	reported := make(map[string]int)
+	for _, letter := range w.deadLetters(o.rng) {
+		i := slices.IndexFunc(w.shipments.all, func(s *shipment) bool { return slices.Contains(s.files, letter.Event.Path) })
+		if i < 0 || !letter.Lost() || w.shipments.all[i].function == "pairs" {
+			continue
+		}
+
+		s, file := w.shipments.all[i], letter.Event.Path
+		results := strings.Join(w.resultsOf(split(o.rng), s), " ")
+		var unread []string
+		for delivery := 1; delivery <= s.delivery; delivery++ {
+			if first, second := halvesOf(file, delivery); !strings.Contains(results, first+second) {
+				unread = append(unread, first+second)
+			}
+		}
+
+		if kept := pathInTrash.FindString(letter.Error); kept != "" {
+			if content, _ := w.read(kept); !slices.Contains(unread, content) {
+				w.fatalf("%s is reported as lost, but it has %q, and the results are %q", kept, content, results)
+			}
+		}
+		reported[file]++
+		if reported[file] > len(unread) {
+			w.fatalf("%s has %d letters, but the results are %q", file, reported[file], results)
+		}
+
+		drop := admin.RequeueRequest{Trigger: letter.Trigger, IDs: []fs.InvocationID{letter.ID}, Drop: true}
+		ask[any](o, string(admin.Requeue), drop)
+	}
+}
+
 // judgeShipments runs when no event is left.
 func (w *workshop) judgeShipments() {
 	for _, s := range w.shipments.all {
