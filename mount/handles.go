@@ -33,7 +33,7 @@ type handle struct {
 	// The thread and the process that have written last, or 0; see unfinished.go.
 	thread, writer atomic.Uint32
 	watched        atomic.Pointer[watchedProcess] // the writer, or before a write the opener
-	appender       atomic.Uint32                  // the process of the last write if that was an append
+	appender       atomic.Uint32                  // the process, if the last write was an append
 	// The writer is one of comparers, and not the opener. Before a write, that is said of the last
 	// other program that has closed the handle.
 	compared atomic.Bool

@@ -117,7 +117,8 @@ func (m *Mount) noteClose(o *handle, thread uint32) {
 	if last == 0 {
 		return
 	}
-	if o.thread.Load() == 0 && !hasThread(last, thread) { // a command of the opener has written nothing
+	isSilentCommand := o.thread.Load() == 0 && !hasThread(last, thread)
+	if isSilentCommand {
 		o.compared.Store(comparers.MatchString(programOf(thread)))
 	}
 	e, exiting := exitOf(thread)

@@ -32,7 +32,8 @@ func (h *Host) checkReplaced(out *output) error {
 		if len(own) == 0 || h.inState(name) {
 			continue
 		}
-		if !out.isNamed && len(own) == 1 && h.isBatch() && !wasRead { // the metadata cannot tell its event
+		// In a batch, the metadata cannot tell the event of a result.
+		if !out.isNamed && len(own) == 1 && h.isBatch() && !wasRead {
 			h.noteSource(name, h.eventIno(own[0]))
 		}
 		if h.function.Overwrites(name) {

@@ -55,7 +55,8 @@ func TestCallGivesNoFileAReader(t *testing.T) {
 			wantOthers("/in/private", 0)
 			wantOthers("/in/closed/a", 0)
 			wantOthers("/in/open", 0o004)
-			if w.Host.Publish = []string{"/out"}; name != "named" {
+			w.Host.Publish = []string{"/out"}
+			if name != "named" {
 				wantOthers("/in/closed/b", 0o004)
 			}
 		})

@@ -54,12 +54,14 @@ type Host struct {
 	Resuming bool
 	// OwnProblems has the texts of Context.SetProblem, by name, until they are taken back.
 	OwnProblems map[string]string
-	// Publish and Overwrite have the folders of //wake:publish and //wake:overwrite, for World.Call.
+	// Publish and Overwrite stand for //wake:publish and //wake:overwrite in World.Call.
 	Publish, Overwrite []string
 
 	files *memfs.FS
-	mu    *sync.Mutex // guards call, and the writes to Rejected, Postponed and OwnProblems; before files
-	call  *call       // nil outside World.Call
+	// mu guards call, and the writes to Rejected, Postponed and OwnProblems. It is taken before the
+	// lock of files.
+	mu   *sync.Mutex
+	call *call // nil outside World.Call
 }
 
 var _ wake.Host = (*Host)(nil)
