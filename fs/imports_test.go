@@ -173,7 +173,7 @@ var allowed = map[string]string{
 	"triggers/run/egress": "fs fs/funcapi triggers/script triggers/wake",
 	"triggers/run/gate":   "fs fs/funcapi/chain fs/funcapi/wait",
 	"triggers/run/host": `
-		fs fs/acl fs/client fs/funcapi fs/funcapi/wait triggers/command/overlay triggers/internal/memfs
+		fs fs/acl fs/client fs/funcapi fs/funcapi/wait fs/glob triggers/command/overlay triggers/internal/memfs
 		triggers/internal/result
 		triggers/internal/wholefile triggers/internal/workspace triggers/run/internal/fold
 		triggers/run/internal/rebase triggers/run/internal/written triggers/script triggers/wake ./egress ./gate`,
@@ -194,7 +194,7 @@ var allowed = map[string]string{
 	"triggers/wake/wakemail":   "triggers/wake",
 	"triggers/wake/wakenet":    "triggers/wake",
 	"triggers/wake/wakerclone": "triggers/wake triggers/internal/filenames",
-	"triggers/wake/waketest":   "triggers/internal/memfs triggers/internal/result triggers/internal/wholefile triggers/wake",
+	"triggers/wake/waketest":   "fs/glob triggers/internal/memfs triggers/internal/wholefile triggers/wake",
 	"triggers/watch": `
 		fs fs/funcapi triggers/deploy/registry triggers/dispatch/admit triggers/run/gate triggers/script`,
 	"triggers/worker": `

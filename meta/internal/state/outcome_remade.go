@@ -2,9 +2,9 @@ package state
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	pathglob "github.com/wakefs/wakefs/fs/glob"
 	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
@@ -29,9 +29,7 @@ func (ev *txEvents) withSources(line []fs.Ancestor, p string) []fs.Ancestor {
 		return line
 	}
 
-	stem, _, _ := strings.Cut(baseOf(line[len(line)-1].Path), ".")
-	isNamedAfter := stem != "" && strings.Contains(p, stem)
-	if isNamedAfter || (ev.part == 0 && !ev.mayHaveListed()) {
+	if pathglob.IsNamedAfter(p, line[len(line)-1].Path) || (ev.part == 0 && !ev.mayHaveListed()) {
 		return line
 	}
 	return withoutSources(line)

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/internal/result"
+	"github.com/wakefs/wakefs/fs/glob"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -103,7 +103,7 @@ func (h *Host) checkMoves() error {
 
 	taken := map[string]move{}
 	for _, m := range h.outputs.moves {
-		if !result.IsNamedAfter(m.to, m.from) || h.inState(m.to) || h.function.Overwrites(m.to) {
+		if !glob.IsNamedAfter(m.to, m.from) || h.inState(m.to) || h.function.Overwrites(m.to) {
 			continue
 		}
 		if before, ok := taken[m.to]; ok && before.ino != m.ino && h.isEventFile(before.from) {
@@ -138,7 +138,7 @@ func (h *Host) namesakes(name string, from []string) []string {
 	if len(files) == 0 {
 		files = slices.Concat(from, h.work.events)
 	}
-	return slices.DeleteFunc(files, func(p string) bool { return p == name || h.inWork(p) || !result.IsNamedAfter(name, p) })
+	return slices.DeleteFunc(files, func(p string) bool { return p == name || h.inWork(p) || !glob.IsNamedAfter(name, p) })
 }
 
 // rivalInBatch returns the file of another event, if the call has made the result at name for that
@@ -175,7 +175,7 @@ func (h *Host) rivalOf(name string, earlier fs.Ino, out *output) (*fs.Origin, er
 		return nil, errors.Join(iofs.ErrInvalid, d.Err)
 	}
 
-	if made.Trigger != h.function.Name || made.Path == "" || made.Path == name || !result.IsNamedAfter(name, made.Path) {
+	if made.Trigger != h.function.Name || made.Path == "" || made.Path == name || !glob.IsNamedAfter(name, made.Path) {
 		return nil, nil
 	}
 	if h.inputs.inodes[made.Ino] || h.inputs.paths[made.Path] {

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wakefs/wakefs/fs/glob"
 	"github.com/wakefs/wakefs/triggers/internal/memfs"
-	"github.com/wakefs/wakefs/triggers/internal/result"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -62,7 +62,7 @@ type origin struct {
 // claim records that the file at name is the result of an event's file. It has the inode now, and
 // had the inode earlier.
 func (w *World) claim(name string, e wake.Event, c *call, earlier, now uint64) error {
-	if name == e.Path || !result.IsNamedAfter(name, e.Path) || withinAny(name, w.Host.Overwrite) {
+	if name == e.Path || !glob.IsNamedAfter(name, e.Path) || withinAny(name, w.Host.Overwrite) {
 		return nil
 	}
 
