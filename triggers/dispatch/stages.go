@@ -80,6 +80,13 @@ func (m stageMap) upstreamOf(name string) []string {
 	return found
 }
 
+// AwaitsStage reports whether an event of a function waits for another function.
+func (d *Dispatcher) AwaitsStage(trigger string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.mu.q.AwaitsStage(trigger)
+}
+
 // reviewedStages is how many waits the timer loop checks at once.
 const reviewedStages = 256
 

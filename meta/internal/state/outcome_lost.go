@@ -91,18 +91,16 @@ func (ev *txEvents) versionOf(n *inode) (fs.Announced, error) {
 	return a, nil
 }
 
-// maxAnnouncedParts bounds the entries of a unit's folders that an arrival looks at. It is low,
-// because each further file of a unit makes the unit arrive again.
+// maxAnnouncedParts bounds the entries of a unit's folders that an arrival looks at.
 const maxAnnouncedParts = 32
 
-// announceParts returns fs.Announced.Mates for a head. lostMates reads it.
+// announceParts returns fs.Announced.Mates for a head. matesOf reads it.
 func (ev *txEvents) announceParts(w *subscriber, s *stats, at string, head *inode) (string, error) {
-	parts, err := ev.firstParts(w, at, head)
+	b, parts, err := ev.partsToAnnounce(w, at, head)
 	if err != nil {
 		return "", err
 	}
 
-	var b []byte
 	for _, p := range parts {
 		n, err := ev.unusedPart(w, s, p)
 		if err != nil {
@@ -122,6 +120,31 @@ func (ev *txEvents) announceParts(w *subscriber, s *stats, at string, head *inod
 		}
 	}
 	return string(b), nil
+}
+
+// partsToAnnounce returns the parts to look at, and what is known of the others. Each file of a
+// quiet folder makes the folder arrive again, so a new file only adds to the list of the arrival
+// that settles.
+func (ev *txEvents) partsToAnnounce(w *subscriber, at string, head *inode) (known []byte, parts []part, err error) {
+	earlier, err := ev.queue.settlingAt(w.name, at)
+	isOneFile := ev.part != 0 && len(ev.list) > 0 && !slices.ContainsFunc(ev.list, func(e event) bool {
+		return e.n.Ino != ev.part || e.path != ev.list[0].path || e.typ == fs.EventRemove
+	})
+	if err != nil || earlier == nil || !head.IsDir() || !isOneFile {
+		parts, listErr := ev.firstParts(w, at, head)
+		return nil, parts, orElse(err, listErr)
+	}
+
+	mates, err := matesOf(earlier)
+	file := part{ino: ev.part, path: ev.list[0].path}
+	switch {
+	case slices.ContainsFunc(mates, func(m fs.Invocation) bool { return m.Event.Path == file.path || m.Event.Ino == file.ino }):
+		parts, err = ev.firstParts(w, at, head)
+		return nil, parts, err
+	case len(mates) < maxAnnouncedParts && !w.isTemporary(file.path) && !w.excludes(file.path):
+		parts = []part{file}
+	}
+	return []byte(earlier.Announced.Mates), parts, err
 }
 
 // firstParts is findParts within maxAnnouncedParts, for a Tx that has not stored its inodes yet.
@@ -169,6 +192,18 @@ func (ev *txEvents) unusedPart(w *subscriber, s *stats, p part) (*inode, error) 
 // lostMates returns an arrival for each announced part of a head that no file has any more. A mate
 // that has only moved lets its head wait.
 func (t *txn) lostMates(head *fs.Invocation) (list []fs.Invocation, err error) {
+	mates, err := matesOf(head)
+	for i := 0; i < len(mates) && err == nil; i++ {
+		var n *inode
+		if n, err = t.queue.fileOf(&mates[i].Event); err == nil && (n == nil || !hasVersionOf(n, &mates[i])) {
+			list = append(list, mates[i])
+		}
+	}
+	return list, err
+}
+
+// matesOf returns an arrival for each announced part of a head.
+func matesOf(head *fs.Invocation) (list []fs.Invocation, err error) {
 	for d := (fs.Decoder{B: []byte(head.Announced.Mates)}); len(d.B) > 0; {
 		mate := fs.Invocation{ID: head.ID, Trigger: head.Trigger, Event: fs.Event{Type: fs.EventArrive, Time: head.Event.Time}}
 		mate.Attempt, mate.Dead = head.Attempt, head.Dead
@@ -178,14 +213,7 @@ func (t *txn) lostMates(head *fs.Invocation) (list []fs.Invocation, err error) {
 		if d.Err != nil {
 			return nil, corrupt(key1(nil, tagInvocation, head.ID), d.Err)
 		}
-
-		n, err := t.queue.fileOf(e)
-		if err != nil {
-			return nil, err
-		}
-		if n == nil || !hasVersionOf(n, &mate) {
-			list = append(list, mate)
-		}
+		list = append(list, mate)
 	}
 	return list, nil
 }

@@ -120,6 +120,16 @@ func (q *Queue) StageWaits(limit int) []StageWait {
 	return list
 }
 
+// AwaitsStage reports whether an invocation of a trigger waits for another function.
+func (q *Queue) AwaitsStage(trigger string) bool {
+	for _, w := range q.stages.of {
+		if w.Waiter == trigger {
+			return true
+		}
+	}
+	return false
+}
+
 // reasonOf returns the Reason of a wait. For a chain, that names the event at its end.
 func (q *Queue) reasonOf(id fs.InvocationID, w *Wait) wait.Reason {
 	first := q.stages.of[id]

@@ -351,7 +351,7 @@ func (h *triggerHandlers) busyWith(ctx context.Context, q *admin.WaitRequest, cl
 			return "", err
 		}
 		blocked := false
-		if t.Stats.Backlog > 0 {
+		if t.Stats.Backlog > 0 && h.dispatcher().AwaitsStage(t.Name) { // reading the queue is costly
 			if blocked, err = h.addBlocked(ctx, end, t.Name, list); err != nil {
 				return "", err
 			}
