@@ -50,6 +50,7 @@ const (
 	CauseChanged    StateCause = "changed"    // missing or unknown: since its last call
 	CauseUnfinished StateCause = "unfinished" // missing: its writer has broken off
 	CauseTaken      StateCause = "taken"      // missing: another function took it before its call
+	CauseOutdated   StateCause = "outdated"   // missing: the results of its unit's parts are newer
 	CauseAbsent     StateCause = "absent"     // unknown: the unit is done without this part
 
 	CauseHalfWritten StateCause = "half-written" // done: its call got an unfinished file

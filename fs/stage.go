@@ -43,12 +43,13 @@ type StageQuery struct {
 	Except []InvocationID // events that wait for the call themselves
 }
 
-// An OpenEvent is what a call waits for. It is zero if there is none.
+// An OpenEvent is what a call waits for. It is zero if there is none. With FileSkipped, it stands
+// for the result at Path instead: a later version of a part has ended without replacing it.
 type OpenEvent struct {
 	ID       InvocationID `json:"id"`
 	Trigger  string       `json:"function"`
 	Path     string       `json:"path"`
-	State    FileState    `json:"state"`               // waiting, failed, rejected or missing
+	State    FileState    `json:"state"`               // of its file
 	ByResult bool         `json:"by_result,omitempty"` // rule 2 applies, and not rule 1
 }
 

@@ -293,6 +293,81 @@ func TestResultOfRenamedFileIsBookedOnce(t *testing.T) {
 	})
 }
 
+func TestUnitReadsNoResultOfAnEarlierDelivery(t *testing.T) {
+	unpack := func(c *wake.Context, e wake.Event) error {
+		text, err := c.ReadText(e.Path)
+		err = errors.Join(err, c.RemoveAll("/parts/d1"))
+		for i, content := range strings.Fields(text) {
+			err = errors.Join(err, c.WriteFile("/parts/d1/"+string(rune('a'+i))+".p", []byte(content)))
+		}
+		return errors.Join(err, c.WriteFile("/parts/d1/done", []byte("sent")))
+	}
+
+	for name, tt := range map[string]struct {
+		second string
+		act    func(s *stage)
+	}{
+		"the part is dismissed": {"3 wrong", func(s *stage) { s.Do(&fs.SetTrigger{Name: "convert", Dismiss: true, File: "/parts/d1/b.p"}) }},
+		"the part is deleted":   {"3 wrong", func(s *stage) { s.remove("/parts/d1/b.p") }},
+		"the part is left out":  {"3", func(*stage) {}},
+		"a bad part is left out": {"3 bad", func(s *stage) {
+			s.Write("/zips/d1", "3")
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onPipeline(t, handlers{"unpack": unpack}, func(t *testing.T, s *stage) {
+				s.deployWith("unpack", "on ready /zips/*")
+				s.Write("/zips/d1", "1 2")
+				s.wantCollected("12")
+
+				s.Write("/zips/d1", tt.second)
+				s.wantCollected("12")
+				tt.act(s)
+				s.wantCollected("12")
+				s.wantBlamed("sum", `it waits until "/out/d1/b.p" is deleted or replaced, which convert made from an earlier delivery`)
+
+				s.remove("/out/d1/b.p")
+				s.wantCollected("12", "3")
+				if lost := s.Stats("convert").Lost; lost != 0 {
+					t.Errorf("%d files count as lost", lost)
+				}
+			})
+		})
+	}
+}
+
+func TestQuietFolderWaitsForItsSources(t *testing.T) {
+	convert := func(c *wake.Context, e wake.Event) error {
+		if e.Name == "b.p" && !c.Exists("/mended") {
+			return errors.New("it is bad")
+		}
+		return c.WriteFile("/out/text-of-d1/"+e.Name, []byte(e.Name[:1]))
+	}
+	onPipeline(t, handlers{"convert": convert, "sum": sumOf("/out/*/*")}, func(t *testing.T, s *stage) {
+		s.deployWith("sum", "on ready /out/*/", "settle 1s")
+		s.send("d1", "1", "2", "3")
+		s.wantCollected()
+
+		s.Write("/mended", "")
+		s.Do(&fs.Requeue{IDs: []fs.InvocationID{2}})
+		s.wantCollected("abc")
+	})
+}
+
+func TestPassWaitsForItsOwnFile(t *testing.T) {
+	export := func(c *wake.Context, e wake.Event) error { return collect(c, e.Path) }
+	onPipeline(t, handlers{"export": export}, func(t *testing.T, s *stage) {
+		s.deployWith("convert", "on ready /parts/*/*.p", "settle 5s")
+		s.deployWith("export", "on ready /elsewhere/*")
+		s.Write("/parts/d1/a.p", "old")
+		s.wantCollected()
+
+		s.Write("/parts/d1/a.p", "new")
+		s.runOver("export", "/out/d1/*")
+		s.wantCollected("new")
+	})
+}
+
 func TestPassOfFormerLeaderGoesOn(t *testing.T) {
 	onStage(t, takesASecond, func(t *testing.T, s *stage) {
 		s.oldFiles("/f", 3)

@@ -54,6 +54,8 @@ func (r Reason) Text() string {
 		switch fs.FileState(r.Detail) {
 		case fs.FileRejected:
 			return "it waits for " + function + ", which has rejected " + file
+		case fs.FileSkipped:
+			return "it waits until " + file + " is deleted or replaced, which " + function + " made from an earlier delivery"
 		case fs.FileMissing:
 			return "it waits for " + function + ", whose call for " + file + " was undone"
 		}

@@ -73,6 +73,7 @@ const (
 	markSkippedAgain                   // a later arrival of the same content got no call
 	markIdle                           // the call has neither changed a file nor used the network
 	markPart                           // this earlier version was a part of a unit, and not its head
+	markOutdated                       // see stage_outdated.go
 )
 
 // A pathHash tells one name or folder from the few others that a file has had. It is never 0.

@@ -17,6 +17,7 @@ import (
 //	rejected                 a function has left it outside the rules as such, and it is still there
 //	missing                  its call has been undone, and a rule selects it
 //	missing                  a file has come after the call for its marker, or for its quiet folder
+//	missing                  another function has made the results of its unit's parts anew
 //	unknown                  a part of its unit may have changed under other rules
 //	skipped                  it was rejected, and a person has dismissed it or taken it out of the rules
 //	done, rejected, skipped  a record covers its content
@@ -370,6 +371,10 @@ func (j *judge) judgeParts(f *audited, c *candidate, last *outcome, o *fs.Outcom
 		}
 	}
 
+	if o.State == fs.FileDone && last.marks&markOutdated != 0 {
+		o.State, o.Cause = fs.FileMissing, fs.CauseOutdated
+		return nil
+	}
 	return j.judgeUnseen(f, c, last, o)
 }
 

@@ -129,7 +129,8 @@ func (f *follower) followOpen() (err error) {
 		if err != nil || f.seen[e.ID] {
 			return err == nil
 		}
-		if chain := f.chainOf(e, o.SentTo != ""); chain != nil {
+		chain := f.chainOf(e, o.SentTo != "")
+		if chain != nil && (o.State != fs.FileMissing || f.missed.add(o.Trigger, o.Path)) {
 			err = f.visit(chain, o)
 		}
 		return err == nil
@@ -192,6 +193,9 @@ func chainWith(chain []string, function string) []string {
 // outcomeOfOpen describes an event. Only the record of a rejected file has the reason.
 func (f *follower) outcomeOfOpen(e *Open) (*fs.Outcome, error) {
 	o := fs.OutcomeOfEvent(&e.Invocation)
+	if e.State == fs.FileMissing { // the event is only the copy of an undone one
+		o.State, o.Cause, o.Event = e.State, fs.CauseUndone, nil
+	}
 	if e.State != fs.FileRejected {
 		return o, nil
 	}

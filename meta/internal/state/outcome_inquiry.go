@@ -7,6 +7,7 @@ import (
 	"github.com/bmatcuk/doublestar/v4"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
 // An inquiry finds what has become of the file that was last sent to a path. Each function reports
@@ -68,7 +69,7 @@ func (q *inquiry) doubtPart(f *audited, p string, o *fs.Outcome) error {
 	if o.State != fs.FileDone {
 		return nil
 	}
-	from, err := q.formerHead(f, p)
+	from, err := formerHead(q.r, f, p)
 	if err != nil || (from != p && slices.ContainsFunc(f.needs, func(n need) bool { return f.matePath(n, from) == p })) {
 		return err
 	}
@@ -166,7 +167,7 @@ func (q *inquiry) headsIn(f *audited, dir, p string) (heads []string, err error)
 
 // outcomeOfSent returns that of the last file that arrived at a path which has none, or nil.
 func (q *inquiry) outcomeOfSent(f *audited, p string) (*fs.Outcome, error) {
-	head, err := q.formerHead(f, p)
+	head, err := formerHead(q.r, f, p)
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +190,7 @@ func (q *inquiry) outcomeOfSent(f *audited, p string) (*fs.Outcome, error) {
 }
 
 // formerHead returns the path of the head of which a path was a part, or else that path.
-func (q *inquiry) formerHead(f *audited, p string) (string, error) {
+func formerHead(r kv.Reader, f *audited, p string) (string, error) {
 	if folder, _ := f.quietFolderOf(p); folder != "" {
 		return folder, nil
 	}
@@ -198,7 +199,7 @@ func (q *inquiry) formerHead(f *audited, p string) (string, error) {
 	}
 
 	for part := p; part != "/"; part = dirOf(part) {
-		x, err := f.sentAt(q.r, part)
+		x, err := f.sentAt(r, part)
 		switch {
 		case err != nil || (x != nil && x.head == "") || (part == p && f.selectsFile(p)):
 			return p, err

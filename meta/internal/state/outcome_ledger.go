@@ -42,6 +42,8 @@ type ledger struct {
 	habit   habit
 	// undecided counts the notes of lost versions that wait for the habit (outcome_lost.go).
 	undecided uint64
+	// fedBy has the names of the functions whose results its units have read, newest first.
+	fedBy [maxFedBy]pathHash
 }
 
 // A ledgerID stays the same when its function is renamed.
@@ -88,7 +90,7 @@ func (s *stats) append(b []byte) []byte {
 		}
 		return b
 	})
-	hasTail := s.hasOnce || s.habit != habit{} || s.undecided != 0
+	hasTail := s.hasOnce || s.habit != habit{} || s.undecided != 0 || s.fedBy[0] != 0
 	if s.series == 0 && !hasTail {
 		return b
 	}
@@ -106,7 +108,11 @@ func (s *stats) append(b []byte) []byte {
 
 	return fs.AppendRecord(b, func(b []byte) []byte {
 		b = fs.AppendBool(fs.AppendBytes(fs.AppendBool(b, s.hasOnce), s.habit.version), s.habit.consumes)
-		return fs.AppendUint(b, s.undecided)
+		b = fs.AppendUint(b, s.undecided)
+		for i := 0; i < len(s.fedBy) && s.fedBy[i] != 0; i++ {
+			b = fs.AppendUint(b, s.fedBy[i])
+		}
+		return b
 	})
 }
 
@@ -139,6 +145,9 @@ func (s *stats) decode(d *fs.Decoder) {
 
 	r = d.Record()
 	s.hasOnce, s.habit, s.undecided = r.Bool(), habit{r.String(), r.Bool()}, r.Uint()
+	for i := range s.fedBy {
+		s.fedBy[i] = pathHash(r.Uint())
+	}
 	join(d, &r)
 }
 

@@ -116,7 +116,7 @@ func (ev *txEvents) recordTaken(w *subscriber, e *event) error {
 }
 
 // recordLost counts a file that another function deletes before a call has handled it. No file is
-// left to carry the alarm.
+// left to carry the alarm. A call may take back what an earlier call for its file has made.
 func (ev *txEvents) recordLost(w *subscriber, e *event) error {
 	isDeletion := e.typ == fs.EventRemove && !e.replaced && e.n.IsRegular() && !e.n.made && e.n.Nlink == 0
 	if !isDeletion || len(ev.tx.Chain) == 0 || ev.isOwn(w) || !w.matches(fs.EventArrive, e.path) {
@@ -134,13 +134,23 @@ func (ev *txEvents) recordLost(w *subscriber, e *event) error {
 		return err
 	}
 	last, err := ev.queue.outcomeAt(s, e.n, e.path)
-	if err != nil || last.coversContent(e.n) || (last == nil && !s.accountsFor(e.n)) {
+	if err != nil || (last == nil && !s.accountsFor(e.n)) {
 		return err
 	}
 
-	s.Lost++
-	end := outcome{verdict: verdictMissed, time: ev.tx.Time / int64(time.Second), marks: markTaken}
-	return ev.queue.noteSent(s, e.path, sent{event: ev.c.NextInvocation - 1, ino: e.n.Ino, end: end, removed: true})
+	x := sent{event: ev.c.NextInvocation - 1, ino: e.n.Ino, removed: true}
+	x.end = outcome{verdict: verdictMissed, time: ev.tx.Time / int64(time.Second)}
+	switch renews := ev.descent.renews(ev.triggers, &e.n.Origin); {
+	case renews && last.coversContent(e.n): // its results are now left over; see isOutdated
+		x.end, x.removed = *last, false
+		x.end.reason, x.end.marks = "", last.marks|markSuperseded
+	case last.coversContent(e.n):
+		return nil
+	case !renews:
+		s.Lost++
+		x.end.marks = markTaken
+	}
+	return ev.queue.noteSent(s, e.path, x)
 }
 
 // outcomeBeforeMove returns the entry for the name that one of several hard links has left, or nil.
@@ -240,6 +250,8 @@ func (t *txn) dismissFile(w *subscriber, s *stats, p string) error {
 		switch {
 		case (o.verdict == verdictRejected || o.isUndone()) && (o.coversContent(n) || !selected):
 			o.marks |= markDismissed
+		case o.coversContent(n) && o.marks&markOutdated != 0:
+			o.marks &^= markOutdated
 		case o.coversContent(n) && n.IsDir() && o.seen != 0 && o.marks&markHalfWritten == 0:
 			o.marks, o.seen = o.marks|markDismissed, t.c.History.TxNum // it has an unseen file
 		case o.coversContent(n):

@@ -79,7 +79,7 @@ func (t *txn) ack(op *fs.Ack) error {
 	if err := t.recordAck(op, &inv, s); err != nil {
 		return err
 	}
-	return t.events.noteSuccess(&inv, s.Done)
+	return orElse(t.events.noteSuccess(&inv, s.Done), t.noteStage(&inv, s))
 }
 
 // advance moves a pending invocation to its next step. It keeps its ID, and so its place in the

@@ -57,6 +57,15 @@ func (d *descent) of(ino fs.Ino) []fs.Ancestor {
 	return d.merged
 }
 
+// renews reports whether the Tx is a call for the same path as the call that has made a file.
+func (d *descent) renews(m *matcher, made *fs.Origin) bool {
+	maker := m.ancestorAt(made)
+	return made.Path != "" && slices.ContainsFunc(d.lines, func(line []fs.Ancestor) bool {
+		own := &line[len(line)-1]
+		return own.Trigger == maker.Trigger && own.Path == maker.Path
+	})
+}
+
 // ancestorOf says what an invocation of the trigger concerns. w may be nil.
 func (w *subscriber) ancestorOf(inv *fs.Invocation) fs.Ancestor {
 	e := &inv.Event

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	pathglob "github.com/wakefs/wakefs/fs/glob"
 	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
@@ -58,7 +59,25 @@ func (s *stageSearch) applyRules() error {
 	if err := s.searchParts(); err != nil || s.err != nil || s.found.ID != 0 {
 		return err
 	}
-	return s.searchSources(n)
+	if err := eachSource(s.r, n, s.reader.Trigger, s.searchSource); err != nil || s.err != nil || s.found.ID != 0 {
+		return err
+	}
+	if n.Nlink == 0 {
+		return nil
+	}
+
+	// A part may have been dismissed or deleted, and have left the result of its earlier version.
+	return eachSource(s.r, n, s.reader.Trigger, func(made *fs.Origin) (more bool, err error) {
+		if !s.isOfPart(s.index.triggers.ancestorAt(made)) {
+			return true, nil
+		}
+		outdated, err := isOutdated(s.r, made)
+		if outdated && err == nil {
+			s.found = fs.OpenEvent{ID: made.Invocation, Trigger: n.Origin.Trigger, State: fs.FileSkipped}
+			s.found.Path, err = Path(s.r, n.Ino)
+		}
+		return !outdated, err
+	})
 }
 
 // offer notes an event to which a rule applies, and reports whether to search on.
@@ -157,8 +176,9 @@ func isAbout(a *fs.Ancestor, p string) bool {
 }
 
 // findParts sets s.parts to the files and folders of the reader's unit, beginning with its head or
-// its folder. A folder of results also stands for the folders of the same name from whose files
-// these were made: /converted/d1 is not complete while /parts/d1 is being converted.
+// its folder. A folder of results also stands for the folders that it is named after, and from
+// whose files these were made:
+// /converted/d1 is not complete while /parts/d1 is being converted.
 func (s *stageSearch) findParts() error {
 	w, head := s.index.triggers.named(s.reader.Trigger), &s.reader.Event
 	unit := w.ancestorOf(&s.reader)
@@ -184,7 +204,7 @@ func (s *stageSearch) findParts() error {
 		if a.Reach == fs.ReachFile && folder != "" {
 			folder = dirOf(folder)
 		}
-		for len(folder) > 1 && baseOf(folder) != baseOf(unit.Path) {
+		for len(folder) > 1 && !isNamedLike(unit.Path, folder) {
 			folder = dirOf(folder)
 		}
 		if len(folder) > 1 && !slices.Contains(s.parts, folder) {
@@ -192,6 +212,11 @@ func (s *stageSearch) findParts() error {
 		}
 	}
 	return err
+}
+
+// isNamedLike reports whether the name of a folder is that of another, perhaps with further words.
+func isNamedLike(folder, other string) bool {
+	return baseOf(folder) == baseOf(other) || pathglob.IsNamedAfter("/"+baseOf(folder), other)
 }
 
 // sampledEntries is how many entries sourcesIn examines. It runs for each result that a call opens.
@@ -221,33 +246,38 @@ func (s *stageSearch) sourcesIn(folder string) ([]fs.Ancestor, error) {
 	return nil, err
 }
 
-// searchSources applies rule 2 to a result, and back through the stages to its sources.
-func (s *stageSearch) searchSources(n *inode) error {
+// searchSource applies rule 2 to one source, and reports whether to search on.
+func (s *stageSearch) searchSource(made *fs.Origin) (more bool, err error) {
+	replaces := func(e *Open) bool {
+		p := e.Event.Path
+		isForSource := p == made.Path || e.Event.Type == fs.EventFolder && Within(made.Path, p)
+		return !isForSource || e.State == fs.FileMissing || began(&e.Invocation) >= s.reader.ID || s.offer(e, true)
+	}
+
+	// The index has the event of a marker under its folder.
+	return s.index.search(s.r, made.Trigger, s.index.triggers.ancestorAt(made).Path, false, replaces)
+}
+
+// eachSource visits the origin of a result, and back through the stages those of its sources. It
+// stops at the results of the function reader.
+func eachSource(r kv.Reader, n *inode, reader string, visit func(*fs.Origin) (more bool, err error)) error {
 	for range fs.MaxChain {
 		made := n.Origin
-		if made.Path == "" || made.Trigger == s.reader.Trigger {
+		if made.Path == "" || made.Trigger == reader {
 			return nil
 		}
-
-		replaces := func(e *Open) bool {
-			p := e.Event.Path
-			isForSource := p == made.Path || e.Event.Type == fs.EventFolder && Within(made.Path, p)
-			return !isForSource || e.State == fs.FileMissing || began(&e.Invocation) >= s.reader.ID || s.offer(e, true)
-		}
-		// The index has the event of a marker under its folder.
-		indexed := s.index.triggers.ancestorAt(&made).Path
-		if more, err := s.index.search(s.r, made.Trigger, indexed, false, replaces); !more || err != nil {
+		if more, err := visit(&made); !more || err != nil {
 			return err
 		}
 
-		_, ino, err := entryAt(s.r, made.Path)
+		_, ino, err := entryAt(r, made.Path)
 		if ino == 0 { // a call has moved the source away
 			ino = made.Ino
 		}
 		if err != nil || ino == n.Ino {
 			return err
 		}
-		if n, err = getInode(s.r, ino); err != nil {
+		if n, err = getInode(r, ino); err != nil {
 			return unlessNotFound(err)
 		}
 	}

@@ -170,6 +170,11 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 			return err
 		}
 	}
+	if e.Pass != 0 && v.File.IsRegular() { // no further event follows if its file is replaced
+		if err := j.judgeStages(ctx, v, v.File.Ino); err != nil || v.Action != RunEvent {
+			return err
+		}
+	}
 	return j.judgeObstacle(ctx, v)
 }
 

@@ -25,6 +25,7 @@ var causeTexts = map[fs.StateCause]string{
 	fs.CauseRemoved:     "it was deleted before a call had handled it",
 	fs.CauseDismissed:   "it was dismissed",
 	fs.CauseChanged:     "it has changed since its last call",
+	fs.CauseOutdated:    "another function has made the results of its parts anew since its last call",
 	fs.CauseUnfinished:  "its writer broke off, so it has not arrived",
 	fs.CauseTaken:       "another function moved it away before its call",
 	fs.CauseAbsent:      "the unit is done, but no file has this path, so its call may not have had this part",

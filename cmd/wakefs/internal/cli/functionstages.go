@@ -108,7 +108,7 @@ func stageOutcome(o *admin.Outcome) outcome {
 	}
 
 	if first, _, _ := strings.Cut(reason, "\n"); first != "" {
-		out.Reason += ": " + readable(first)
+		out.Reason = strings.TrimPrefix(out.Reason+": "+readable(first), ": ") // a schedule has no file
 	}
 	return out
 }

@@ -61,6 +61,7 @@ var causeNotes = map[fs.StateCause]string{
 	fs.CauseDropped:    "Somebody has taken it out of the queue.",
 	fs.CauseUndone:     "Its processing has been undone.",
 	fs.CauseHidden:     "The function's owner may not open its folder.",
+	fs.CauseOutdated:   "Its parts have been processed again since it was.",
 	fs.CauseChanged:    "It has changed since it was processed.",
 	fs.CauseUnfinished: "Its upload broke off.",
 	fs.CauseMoved:      "It was moved away before its turn.",
@@ -161,6 +162,8 @@ func (r *request) describe(from *admin.Outcome, own bool) fileOutcome {
 		o.Note = inFolder(from.Late) + " came after this folder had been processed."
 	case w.Cause == wait.Stage:
 		o.Note = "It waits for an earlier stage to finish."
+	case w.Cause == wait.FailedStage && w.Detail == string(fs.FileSkipped) && r.mayName(w.Path, from, false):
+		o.Note = "It waits until " + w.Path + " is deleted, which was made from an earlier delivery."
 	case w.Cause == wait.FailedStage && r.mayName(w.Path, from, false):
 		o.Note = "It waits for " + inFolder(w.Path) + ", which could not be processed."
 	case w.Cause == wait.FailedStage:
