@@ -368,6 +368,35 @@ func TestPassWaitsForItsOwnFile(t *testing.T) {
 	})
 }
 
+func TestEventBehindBlockedStepHasItsReason(t *testing.T) {
+	report := func(c *wake.Context, _ wake.Event) error {
+		if !c.Resumed() {
+			return c.Again()
+		}
+		return collect(c, "/out/d1/a.p")
+	}
+	onPipeline(t, handlers{"report": report}, func(t *testing.T, s *stage) {
+		s.deployWith("report", "on ready /ask/*", "order trigger")
+		s.Write("/parts/d1/a.p", "old")
+		s.wantCollected()
+		s.Write("/parts/d1/a.p", "bad")
+		s.Write("/ask/first", "?")
+		s.wantCollected()
+		s.Write("/ask/second", "?")
+		s.wantCollected()
+
+		asked, err := s.Meta.Waiting(t.Context(), "report", 0, 10, false)
+		must(t, err)
+		for i := range asked {
+			if why := s.d.WaitsOf(&asked[i])[0]; why.Cause != wait.FailedStage || len(asked) != 2 || asked[0].Event.Step != 1 {
+				t.Errorf("of %+v, one waits for %+v", asked, why)
+			}
+		}
+		s.Write("/parts/d1/a.p", "new")
+		s.wantCollected("new", "new")
+	})
+}
+
 func TestPassOfFormerLeaderGoesOn(t *testing.T) {
 	onStage(t, takesASecond, func(t *testing.T, s *stage) {
 		s.oldFiles("/f", 3)

@@ -16,6 +16,11 @@ func (q *Queue) Why(inv *fs.Invocation, now int64, idle bool) wait.Reason {
 	if w, held := l.hold(now); held {
 		return w.Reason
 	}
+	for _, key := range q.orderKeys(inv) { // a step keeps its keys while it waits for another function
+		if holder := q.busy[key]; q.stages.of[holder] != nil {
+			return q.reasonOf(holder, l.waits[holder])
+		}
+	}
 
 	early := q.timeline.dueAt(inv, now) > now
 	switch {

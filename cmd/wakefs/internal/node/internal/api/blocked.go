@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
@@ -29,8 +28,7 @@ func (h *triggerHandlers) addBlocked(ctx context.Context, end *admin.WaitEnd, na
 		for i := range chunk {
 			inv := &chunk[i]
 			why := d.WaitsOf(inv)[0].Reason
-			isBehind := why.Cause == wait.Order && after != 0 // all earlier events are blocked
-			if !why.IsBlocked(isLive) && !isBehind {
+			if !why.IsBlocked(isLive) {
 				return false, nil
 			}
 
