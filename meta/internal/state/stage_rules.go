@@ -36,14 +36,20 @@ func (x *StageIndex) Awaited(r kv.Reader, q *fs.StageQuery) (fs.OpenEvent, error
 	return s.found, nil
 }
 
+// maxOffered ends a search among events that need a person. All parts of a large unit may have
+// failed, and the leader accepts no Tx meanwhile.
+const maxOffered = 64
+
+// A stageSearch applies the rules to the readers of one query in turn.
 type stageSearch struct {
-	index  *StageIndex
-	r      kv.Reader
-	q      *fs.StageQuery
-	reader fs.Invocation
-	parts  []string // of its unit
-	found  fs.OpenEvent
-	err    error // of offer
+	index   *StageIndex
+	r       kv.Reader
+	q       *fs.StageQuery
+	reader  fs.Invocation
+	parts   []string // of its unit
+	found   fs.OpenEvent
+	offered int
+	err     error // of offer
 }
 
 func (s *stageSearch) applyRules() error {
@@ -91,7 +97,8 @@ func (s *stageSearch) offer(e *Open, byResult bool) (more bool) {
 	if s.found.ID == 0 || e.State == fs.FileWaiting || e.ID > s.found.ID {
 		s.found = fs.OpenEvent{ID: e.ID, Trigger: e.Trigger, Path: e.Event.Path, State: e.State, ByResult: byResult}
 	}
-	return e.State != fs.FileWaiting
+	s.offered++
+	return e.State != fs.FileWaiting && s.offered < maxOffered
 }
 
 // isLeftOver reports whether an event that needs a person descends from a part that the unit no
