@@ -2,13 +2,15 @@ package fs
 
 // Functions are stages of a pipeline if the changes of one wake the next. An event is open while it
 // is queued, running or a dead letter, or while the rejection of its file stands. For rule 1, so is
-// an event whose call was undone, while its file is missing. Two rules make a call wait for an open
-// event of another function:
+// an event whose call was undone, while its file is missing. These rules make a call wait for an
+// open event of another function, or for a person:
 //
 //  1. The call is for a unit, and the event concerns a part of that unit, or descends from an event
 //     that did.
 //  2. The call reads a result, and the event concerns the result's source, or a source of that, and
 //     began before the call's own.
+//  3. The call is for a unit, and reads a result of a part's earlier version, which no event is
+//     going to replace.
 
 // An Ancestor is an event whose call has led to a later one.
 type Ancestor struct {
@@ -37,20 +39,20 @@ type StageQuery struct {
 	// Upstream names the functions whose work can reach what the call may read. Only their events
 	// count for rule 1.
 	Upstream []string
-	// Result is the file that the call is about to read, or 0. Neither rule applies to a file that no
-	// other function has made.
+	// Result is the file that the call is about to read, or 0. No rule applies to a file that no other
+	// function has made.
 	Result Ino
 	Except []InvocationID // events that wait for the call themselves
 }
 
-// An OpenEvent is what a call waits for. It is zero if there is none. With FileSkipped, it stands
-// for the result at Path instead: a later version of a part has ended without replacing it.
+// An OpenEvent is what a call waits for. It is zero if there is none. For rule 3, it has
+// FileSkipped, and the Path of the result.
 type OpenEvent struct {
 	ID       InvocationID `json:"id"`
 	Trigger  string       `json:"function"`
 	Path     string       `json:"path"`
 	State    FileState    `json:"state"`               // of its file
-	ByResult bool         `json:"by_result,omitempty"` // rule 2 applies, and not rule 1
+	ByResult bool         `json:"by_result,omitempty"` // rule 2 applies
 }
 
 // Append encodes the Ancestor as a framed record.

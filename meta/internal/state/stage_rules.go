@@ -8,7 +8,7 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
-// This file has the two rules of fs/stage.go.
+// This file has the rules of fs/stage.go.
 
 // IsResult reports whether a function has made the content of a file.
 func IsResult(r kv.Reader, ino fs.Ino) (bool, error) {
@@ -183,9 +183,8 @@ func isAbout(a *fs.Ancestor, p string) bool {
 }
 
 // findParts sets s.parts to the files and folders of the reader's unit, beginning with its head or
-// its folder. A folder of results also stands for the folders that it is named after, and from
-// whose files these were made:
-// /converted/d1 is not complete while /parts/d1 is being converted.
+// its folder. A folder of results also stands for the folder of their sources, if it is named after
+// that: /converted/d1 is not complete while /parts/d1 is being converted.
 func (s *stageSearch) findParts() error {
 	w, head := s.index.triggers.named(s.reader.Trigger), &s.reader.Event
 	unit := w.ancestorOf(&s.reader)
@@ -211,7 +210,9 @@ func (s *stageSearch) findParts() error {
 		if a.Reach == fs.ReachFile && folder != "" {
 			folder = dirOf(folder)
 		}
-		for len(folder) > 1 && !isNamedLike(unit.Path, folder) {
+		// Further up, a word such as a year may be that of many deliveries.
+		hasItsWords := pathglob.IsNamedAfter("/"+baseOf(unit.Path), folder)
+		for !hasItsWords && len(folder) > 1 && baseOf(folder) != baseOf(unit.Path) {
 			folder = dirOf(folder)
 		}
 		if len(folder) > 1 && !slices.Contains(s.parts, folder) {
@@ -219,11 +220,6 @@ func (s *stageSearch) findParts() error {
 		}
 	}
 	return err
-}
-
-// isNamedLike reports whether the name of a folder is that of another, perhaps with further words.
-func isNamedLike(folder, other string) bool {
-	return baseOf(folder) == baseOf(other) || pathglob.IsNamedAfter("/"+baseOf(folder), other)
 }
 
 // sampledEntries is how many entries sourcesIn examines. It runs for each result that a call opens.
