@@ -36,7 +36,7 @@ import (
 // A habit is what the calls of a function's version have done with their files.
 type habit struct {
 	version  string // in brief; "" before the first call
-	consumes bool   // one of them has
+	consumes bool   // one of them has, or the call of a later stage for one of their results
 }
 
 // maxUndecided bounds the notes of a function. If it consumes its files, so many letters bring a
@@ -656,7 +656,7 @@ func (t *txn) noteHabit(op *fs.Ack, inv *fs.Invocation) error {
 	version := briefVersion(cmp.Or(op.Version, w.version))
 	isKnown := s.habit.version == version
 	if isKnown && s.habit.consumes {
-		return nil
+		return t.passHabitOn(inv)
 	}
 	took, err := t.hasTakenItsFile(inv)
 	if err != nil {
@@ -669,8 +669,55 @@ func (t *txn) noteHabit(op *fs.Ack, inv *fs.Invocation) error {
 	if !(consumes || showsConverter) || !w.wantsEachVersion(e) {
 		return nil
 	}
-	s.habit = habit{version, consumes}
-	return t.decideLosses(w, s)
+	if consumes {
+		return orElse(t.setHabit(w, s, habit{version, true}), t.passHabitOn(inv))
+	}
+
+	if mayFeed, err := t.mayFeedConsumer(w); mayFeed || err != nil {
+		return err
+	}
+	return t.setHabit(w, s, habit{version, false})
+}
+
+// passHabitOn is for the call of a function that consumes its files. Then so do the functions that
+// have made its file from one of theirs, or from a unit.
+func (t *txn) passHabitOn(inv *fs.Invocation) error {
+	for _, a := range inv.Descent {
+		w := t.m.triggers.named(a.Trigger)
+		if w == nil || !(hasSource(a) || (a.Reach == fs.ReachUnit && !w.followsNames(a.Path))) {
+			continue
+		}
+
+		s, err := t.queue.ledgerFor(w.name)
+		if s != nil && err == nil {
+			err = t.setHabit(w, s, habit{briefVersion(w.version), true})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mayFeedConsumer reports whether the results of a call wake a function that is not known to be a
+// converter. The call then shows no habit, since passHabitOn may follow.
+func (t *txn) mayFeedConsumer(w *subscriber) (bool, error) {
+	for i := range t.m.triggers.list {
+		next := &t.m.triggers.list[i]
+		isFed := func(e event) bool {
+			folder, _ := next.quietFolderOf(e.path)
+			isWanted := folder != "" || next.wantsEachVersion(&fs.Event{Path: e.path})
+			return e.typ == fs.EventArrive && isWanted
+		}
+		if next.name == w.name || !slices.ContainsFunc(t.events.list, isFed) {
+			continue
+		}
+
+		if s, err := t.queue.stat(next.name); err != nil || (s != nil && !s.isConverter(next)) {
+			return true, err
+		}
+	}
+	return false, nil
 }
 
 // hasTakenItsFile reports whether the Tx has removed the file of an arrival, or moved it.
@@ -687,8 +734,9 @@ func (t *txn) hasTakenItsFile(inv *fs.Invocation) (bool, error) {
 	return before != 0, err
 }
 
-// decideLosses ends the notes of a function whose habit has become known.
-func (t *txn) decideLosses(w *subscriber, s *stats) error {
+// setHabit also ends the notes that have waited for the habit.
+func (t *txn) setHabit(w *subscriber, s *stats, h habit) error {
+	s.habit = h
 	if s.undecided == 0 {
 		return nil
 	}

@@ -360,3 +360,60 @@ func TestVersionOfAPartGetsOneLetter(t *testing.T) {
 	}
 	c.wantLost("monday tuesday")
 }
+
+// f converts /in to /mid, g converts that to /end, and h takes those results.
+func TestConverterLosesVersionsIfALaterStageConsumes(t *testing.T) {
+	for name, test := range map[string]struct {
+		asks   fs.EventType // of h
+		addsUp bool
+		want   string
+	}{
+		"ledger": {addsUp: true, want: "monday"}, "converter": {}, "mirror": {asks: fs.EventRename, addsUp: true},
+	} {
+		for _, earlier := range []int{0, 1, 3} {
+			t.Run(fmt.Sprint(name, " after ", earlier, " files"), func(t *testing.T) {
+				c := newClerk(t, readyBelowIn(0))
+				c.put(fs.Trigger{Name: "g", On: []fs.Match{{Events: readyEvents, Globs: []string{"/mid/*"}}}})
+				c.put(fs.Trigger{Name: "h", On: []fs.Match{{Events: readyEvents | test.asks, Globs: []string{"/end/*"}}}})
+				results := map[string]fs.Ino{"f": c.place("/mid", fs.ModeDir), "g": c.place("/end", fs.ModeDir)}
+
+				work := func() {
+					for list := c.waiting(); len(list) > 0; list = c.waiting() {
+						inv := &list[0]
+						if len(list) > 1 && list[1].Event.Path == inv.Event.Path {
+							c.do(&fs.Requeue{IDs: []fs.InvocationID{inv.ID}, Drop: true, Overtaken: true, Successor: list[1].ID})
+							continue
+						}
+
+						var ops []fs.Op
+						if dir := results[inv.Trigger]; dir != 0 {
+							ops = c.newFile(dir, baseOf(inv.Event.Path))
+						}
+						tx := c.tx(append(ops, &fs.Ack{ID: inv.ID, AddsUp: test.addsUp && inv.Trigger == "h"})...)
+						tx.Chain = append(inv.Event.Chain, inv.Trigger)
+						_, err := c.apply(tx)
+						c.must(err)
+					}
+				}
+				for i := range earlier {
+					c.send(fmt.Sprint("/in/", i), "sunday")
+					work()
+				}
+
+				c.send("/in/a", "monday")
+				c.send("/in/a", "tuesday")
+				work()
+				c.wantLost(test.want)
+
+				for i := range 2 { // each call settles the habit of one further stage
+					c.send(fmt.Sprint("/in/later", i), "friday")
+					work()
+				}
+				c.wantLost(test.want)
+				if notes, err := NotesWithPrefix(c.v, undecidedNote("f", "")); len(notes) > 0 || err != nil {
+					t.Errorf("%d notes are left: %v", len(notes), err)
+				}
+			})
+		}
+	}
+}
