@@ -98,18 +98,22 @@ func (i *Invocation) Append(b []byte) []byte {
 		if isFollower {
 			b = AppendBool(AppendUint(b, i.Follows), i.Deleted)
 		}
+		hasMore := len(i.Descent) > 0 || i.Announced.Copy != 0
 		if a := &i.Announced; hasTail {
 			b = AppendBool(b, i.AddedUp)
 			b = AppendBool(AppendUint(AppendUint(AppendUint(b, a.Content), a.Overwritten), a.Tx), a.Whole)
-			if a.Indexed || a.Destroyed || a.Mates != "" || len(i.Descent) > 0 {
+			if a.Indexed || a.Destroyed || a.Mates != "" || hasMore {
 				b = AppendBytes(AppendBool(AppendBool(b, a.Indexed), a.Destroyed), a.Mates)
 			}
 		}
-		if len(i.Descent) > 0 {
+		if hasMore {
 			b = AppendUint(b, uint(len(i.Descent)))
 		}
 		for k := range i.Descent {
 			b = i.Descent[k].Append(b)
+		}
+		if i.Announced.Copy != 0 {
+			b = AppendUint(b, i.Announced.Copy)
 		}
 		return b
 	})
@@ -133,11 +137,12 @@ func (i *Invocation) Decode(d *Decoder) {
 		i.Follows, i.Deleted = Ino(r.Uint()), r.Bool()
 	}
 	i.AddedUp = r.Bool()
-	i.Announced = Announced{Version(r.Uint()), Version(r.Uint()), TxNum(r.Uint()), r.Bool(), r.Bool(), r.Bool(), r.String()}
+	i.Announced = Announced{Version(r.Uint()), Version(r.Uint()), TxNum(r.Uint()), r.Bool(), r.Bool(), r.Bool(), r.String(), 0}
 	for k := range r.Count() {
 		i.Descent = append(i.Descent, Ancestor{})
 		i.Descent[k].Decode(&r)
 	}
+	i.Announced.Copy = Ino(r.Uint())
 	d.join(&r)
 }
 

@@ -69,6 +69,9 @@ type Announced struct {
 
 	// Mates has the versions of the file's whole mates, in an encoding of the metadata's own.
 	Mates string
+	// Copy is the last copy that a client has made of this version on the server, or 0. It needs
+	// Indexed.
+	Copy Ino
 }
 
 // A Stage says what kind of failure an invocation had last. The values are stored, and appear in

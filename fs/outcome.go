@@ -115,6 +115,9 @@ type Repetition struct {
 	Call InvocationID
 	// Used is the path of a part that such a call has used, while another part of the pair is new.
 	Used string
+	// Original is a file that such a call has handled, and of which this one is a copy. The two count
+	// as a rename once that file is gone.
+	Original Ino
 }
 
 // Text says for the log why an arrival with Call is dropped.

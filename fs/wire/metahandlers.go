@@ -343,7 +343,7 @@ func serveRepetition(ctx context.Context, m fs.Meta, r *request) error {
 		return err
 	}
 	rep, err := m.Repetition(ctx, trigger, id, addsUp)
-	r.out = fs.AppendBytes(fs.AppendUint(r.out, rep.Call), rep.Used)
+	r.out = fs.AppendUint(fs.AppendBytes(fs.AppendUint(r.out, rep.Call), rep.Used), rep.Original)
 	return err
 }
 

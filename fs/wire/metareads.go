@@ -276,7 +276,7 @@ func (s *metaSession) Repetition(ctx context.Context, trigger string, id fs.Invo
 	if err := s.call(ctx, cl); err != nil {
 		return fs.Repetition{}, err
 	}
-	rep := fs.Repetition{Call: fs.InvocationID(cl.d.Uint()), Used: cl.d.String()}
+	rep := fs.Repetition{Call: fs.InvocationID(cl.d.Uint()), Used: cl.d.String(), Original: fs.Ino(cl.d.Uint())}
 	return rep, cl.decodeErr()
 }
 

@@ -185,6 +185,48 @@ func TestPairIsNotMixed(t *testing.T) {
 	n.exits(exitOK, "files book --check")
 }
 
+func TestMoveOverS3IsAMove(t *testing.T) {
+	n := startNode(t, "--s3", "127.0.0.1:0")
+	n.deploy("book", booking("//wake:on ready /inbox/*", ""))
+	c := n.s3Client("test", "--all-buckets")
+	copyTo := func(from, to string) { wantS3(t, c, 200, "PUT", to, "", "X-Amz-Copy-Source", from) }
+	awaitsItsOriginal := func(file string) {
+		t.Helper()
+		n.eventually("the copy waits", func() error {
+			if said := n.exits(exitOK, "why "+file); !strings.Contains(said, "until the original of") {
+				return errors.New(said)
+			}
+			return nil
+		})
+	}
+	wantS3(t, c, 200, "PUT", "inbox", "")
+	wantS3(t, c, 200, "PUT", "archive", "")
+	wantS3(t, c, 200, "PUT", "inbox/scan", "invoice")
+	n.ok("function", "wait")
+
+	copyTo("inbox/scan", "inbox/17")
+	awaitsItsOriginal("/inbox/17")
+	wantS3(t, c, 204, "DELETE", "inbox/scan", "")
+	n.exits(exitOK, "wait --file /inbox/17 --timeout 1m")
+	n.expect("book", "invoice ")
+
+	copyTo("inbox/17", "inbox/18")
+	awaitsItsOriginal("/inbox/18")
+	n.exits(exitOK, "run book --now /inbox/18")
+	n.exits(exitOK, "wait --file /inbox/18 --timeout 1m")
+	n.expect("book", "invoice invoice ")
+	n.exits(exitOK, "files book --check")
+
+	n.ok("function", "disable", "book")
+	wantS3(t, c, 200, "PUT", "inbox/orders", "monday")
+	copyTo("inbox/orders", "archive/orders")
+	wantS3(t, c, 204, "DELETE", "inbox/orders", "")
+	n.ok("function", "enable", "book")
+	n.awaitFunctions(true)
+	n.exits(exitAttention, "files book --check", "moved away before its call, to /archive/orders")
+	n.says(exitOK, []string{"fsck"}, "clean")
+}
+
 func TestLostVersionNeedsAPerson(t *testing.T) {
 	n := startNode(t)
 	n.deploy("book", booking("//wake:on ready /in/*", ""))

@@ -48,6 +48,8 @@ func (r Reason) Text() string {
 		return r.withDetail("it waits until " + file + " is written again, which is unfinished")
 	case UsedFile:
 		return "it waits until " + file + " is sent again too, since an earlier call has used that file"
+	case CopiedFile:
+		return "it waits until the original of " + file + " is deleted, since an earlier call has handled that file"
 	case Stage:
 		return "it waits for " + function + ", which has yet to handle " + file
 	case FailedStage:

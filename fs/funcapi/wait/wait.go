@@ -42,6 +42,7 @@ const (
 	OpenFile       Cause = "open-file"
 	UnfinishedFile Cause = "unfinished-file" // Detail says how its writer has broken off
 	UsedFile       Cause = "used-file"       // a part of a pair, whose other part has been sent again
+	CopiedFile     Cause = "copied-file"     // of a handled file, which may be the first half of a move
 	Lock           Cause = "lock"            // on a mount, of a file that a program wants to write
 )
 
@@ -72,7 +73,7 @@ func (c Cause) OfCluster() bool {
 
 // OfFile reports whether a file has yet to arrive or to become whole.
 func (c Cause) OfFile() bool {
-	return c == MissingFile || c == OpenFile || c == UnfinishedFile || c == UsedFile
+	return c == MissingFile || c == OpenFile || c == UnfinishedFile || c == UsedFile || c == CopiedFile
 }
 
 // OfStage reports whether another function has yet to finish its work.

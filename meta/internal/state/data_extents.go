@@ -406,7 +406,7 @@ func (t *txn) clone(op *fs.Clone, r *fs.OpResult) error {
 		return err
 	}
 	r.Attr = dst.Attr
-	return t.inheritSuccesses(op, src, dst)
+	return orElse(t.inheritSuccesses(op, src, dst), t.noteCopy(op, src, dst))
 }
 
 // cloneSource returns a file that the Tx may read, and the view that has its extents.

@@ -57,6 +57,7 @@ type outcome struct {
 	overwritten fs.Version      // only for the entry of a loss (outcome_lost.go)
 	seen        fs.TxNum        // only for a unit: the last Tx that its call has seen (unit_unseen.go)
 	madeBy      fs.InvocationID // only for the entry of a source (outcome_remade.go)
+	original    original        // only for the entry of a copy (outcome_copies.go)
 }
 
 // marks are further facts about an outcome. The values are stored.
@@ -140,7 +141,8 @@ func (o *outcome) append(b []byte) []byte {
 		b = fs.AppendBool(b, o.undone)
 		b = fs.AppendUint(b, o.link)
 		b = fs.AppendUint(b, o.marks)
-		hasTail := o.overwritten != 0 || o.seen != 0 || o.madeBy != 0
+		isCopy := o.original.ino != 0
+		hasTail := o.overwritten != 0 || o.seen != 0 || o.madeBy != 0 || isCopy
 		if o.aside == 0 && !hasTail {
 			return b
 		}
@@ -149,10 +151,13 @@ func (o *outcome) append(b []byte) []byte {
 			return b
 		}
 		b = fs.AppendUint(fs.AppendUint(b, o.overwritten), o.seen)
-		if o.madeBy == 0 {
-			return b
+		if o.madeBy != 0 || isCopy {
+			b = fs.AppendUint(b, o.madeBy)
 		}
-		return fs.AppendUint(b, o.madeBy)
+		if isCopy {
+			b = o.original.append(b)
+		}
+		return b
 	})
 }
 
@@ -163,6 +168,7 @@ func (o *outcome) decode(d *fs.Decoder) {
 		version: r.String(), verdict: verdict(r.Uint()), reason: r.String(), undone: r.Bool(),
 		link: pathHash(r.Uint()), marks: marks(r.Uint()), aside: pathHash(r.Uint()), sentTo: r.String(),
 		overwritten: fs.Version(r.Uint()), seen: fs.TxNum(r.Uint()), madeBy: fs.InvocationID(r.Uint()),
+		original: decodeOriginal(&r),
 	}
 	join(d, &r)
 }

@@ -51,7 +51,7 @@ type ledgerID uint64
 
 // Four side ledgers have the entries that give no file a state: that a call has used a file as a
 // part of a unit, that a version of a file was lost, that an earlier version was handled once, and
-// that a result of the file was.
+// that a result of the file was, or that the file is a copy.
 const (
 	partsBit ledgerID = 1 << (ledgerBits + iota)
 	lossesBit

@@ -20,6 +20,7 @@ import (
 //	its bytes were overwritten, or another file took its place  lost
 //	it has no name left that the rules select                   lost
 //	it was appended to, or renamed within the rules             a later arrival stands for it
+//	an S3 client has copied it, and then deleted it             as if it had moved to the copy
 //	it was deleted, with its own bytes                          that was meant
 //
 // The same holds for the other files that its unit had at the arrival, if they are overwritten.
@@ -386,11 +387,18 @@ func (t *txn) describeLoss(w *subscriber, s *stats, inv *fs.Invocation, successo
 		return "", err
 	}
 
+	copied, err := t.queue.fileOf(&fs.Event{Ino: inv.Announced.Copy})
+	if err != nil {
+		return "", err
+	}
+
 	switch isKept := n != nil && hasVersionOf(n, inv); {
 	case isKept && inv.Dead: // whoever has moved a failed file has dealt with it
 		return "", nil
 	case isKept:
 		return t.describeMove(w, n)
+	case copied != nil && copied.Nlink > 0 && !inv.Dead:
+		return t.describeMoveToCopy(w, s, copied)
 	case inv.Event.IsFolderArrival():
 		return "", nil
 	case inv.Announced.Destroyed:

@@ -95,6 +95,14 @@ func TestWhichVersionsAreLost(t *testing.T) {
 		"renamed and moved away":   {func(c *clerk) { c.move("/in/d/a", "/in/b"); c.move("/in/b", "/out/b") }, "monday"},
 		"renamed and overwritten":  {func(c *clerk) { c.move("/in/d/a", "/in/b"); c.send("/in/b", "tuesday") }, "monday"},
 
+		"moved away by a copy":         {func(c *clerk) { c.moveByCopy("/in/d/a", "/out/a") }, "monday"},
+		"moved away in parts":          {func(c *clerk) { c.moveByCopy("/in/d/a", "/out/a", 0, 3) }, "monday"},
+		"renamed and moved by copies":  {func(c *clerk) { c.moveByCopy("/in/d/a", "/in/b"); c.moveByCopy("/in/b", "/out/b") }, "monday"},
+		"moved away by two copies":     {func(c *clerk) { c.moveByCopy("/in/d/a", "/out/a"); c.moveByCopy("/out/a", "/out/b") }, "monday"},
+		"renamed by a copy, and moved": {func(c *clerk) { c.moveByCopy("/in/d/a", "/in/b"); c.move("/in/b", "/out/b") }, "monday"},
+		"renamed by a copy":            {func(c *clerk) { c.moveByCopy("/in/d/a", "/in/b") }, ""},
+		"copied":                       {func(c *clerk) { c.copyParts("/in/d/a", "/out/a") }, ""},
+
 		"extended":           {func(c *clerk) { c.extend("/in/d/a", "!") }, ""},
 		"renamed":            {func(c *clerk) { c.move("/in/d/a", "/in/b") }, ""},
 		"moved out and back": {func(c *clerk) { c.move("/in/d/a", "/out/a"); c.move("/out/a", "/in/d/a") }, ""},

@@ -10,7 +10,8 @@ import (
 // Effects that add up happen once for a content. If a call had such effects (fs.Ack.AddsUp), or its
 // function has fs.EventUnhandled, its record spares the file a further call when the same content
 // arrives again: under a new name, in a moved folder, or from the trash. outcome_parts.go extends
-// that to units, and outcome_remade.go to the results of other functions.
+// that to units, outcome_remade.go to the results of other functions, and outcome_copies.go to the
+// moves of S3 clients.
 //
 // The record may be written while the next arrival is queued or running. So one rule is applied at
 // three moments: when an arrival is queued (skipHandled), before its call (RepetitionOf), and at
@@ -146,9 +147,9 @@ func (q *txQueue) recordRepetition(inv *fs.Invocation, s *stats) error {
 	}
 	last := list.once(w, s.id, n)
 	if last == nil && err == nil {
-		var call fs.InvocationID
-		if call, err = w.remade(q.v, s.id, inv, n); call != 0 {
-			last = &outcome{call: call, covers: inv.Event.Version, marks: markAddsUp}
+		var rep fs.Repetition
+		if rep, err = w.repetitionOfOther(q.v, s.id, inv, n, list); rep.Call != 0 {
+			last = &outcome{call: rep.Call, covers: inv.Event.Version, marks: markAddsUp}
 		}
 	}
 	if err != nil || last == nil {
@@ -207,7 +208,8 @@ func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID, addsUp bool) 
 	list, err := getOutcomes(r, n.Ino)
 	hasMates := slices.ContainsFunc(tr.On, func(m fs.Match) bool { return len(m.Needs) > 0 })
 	isHandled := slices.ContainsFunc(list, func(o outcome) bool { return o.ledger == s.id && o.isSuccessWith(n) })
-	if err != nil || !(isHandled || hasMates || slices.ContainsFunc(inv.Descent, hasSource)) {
+	isDerived := slices.ContainsFunc(inv.Descent, hasSource) || list.copyEntry(s.id, n.DataVersion) != nil
+	if err != nil || !(isHandled || hasMates || isDerived) {
 		return rep, wrapErr("repetition", trigger, err)
 	}
 
@@ -220,8 +222,8 @@ func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID, addsUp bool) 
 
 // repetition applies the rule to the arrival of n, which has the outcomes in list.
 func (w *subscriber) repetition(r kv.Reader, id ledgerID, inv *fs.Invocation, n *inode, list outcomes) (fs.Repetition, error) {
-	if call, err := w.remade(r, id, inv, n); call != 0 || err != nil {
-		return fs.Repetition{Call: call}, err
+	if rep, err := w.repetitionOfOther(r, id, inv, n, list); rep != (fs.Repetition{}) || err != nil {
+		return rep, err
 	}
 
 	a := arrivalOf(inv)
@@ -232,6 +234,14 @@ func (w *subscriber) repetition(r kv.Reader, id ledgerID, inv *fs.Invocation, n 
 		return fs.Repetition{Call: last.call}, nil
 	}
 	return fs.Repetition{}, nil
+}
+
+// repetitionOfOther is the part of repetition that rests on the call for another file.
+func (w *subscriber) repetitionOfOther(r kv.Reader, id ledgerID, inv *fs.Invocation, n *inode, list outcomes) (fs.Repetition, error) {
+	if call, err := w.remade(r, id, inv, n); call != 0 || err != nil {
+		return fs.Repetition{Call: call}, err
+	}
+	return w.repetitionOfCopy(r, id, inv.Event.Path, n, list)
 }
 
 // refuseRepetition applies the rule to a call that is about to commit, before its changes.

@@ -107,6 +107,8 @@ func (c *clerk) work() {
 			c.do(drop)
 		case rep.Used != "":
 			c.calls = append(c.calls, "waits:"+rep.Used)
+		case rep.Original != 0:
+			c.calls = append(c.calls, "waits:copy")
 		default:
 			var ops []fs.Op
 			if c.removes {

@@ -27,6 +27,7 @@ import (
 //	its folder may be a late part -                                 refused
 //	its content is handled once   dropped                           dropped
 //	a part of its pair is used    -                                 waits
+//	it is a handled file's copy   waits                             waits
 //	its call has met an obstacle  waits                             waits
 //
 // A further step has the first and the last of these rules, and that of steps.go. If an arrival
@@ -190,6 +191,10 @@ func (j *Judge) judgeHandled(ctx context.Context, v *Verdict) error {
 	case rep.Used != "":
 		v.Action = ParkEvent
 		v.Wait = wait.Reason{Cause: wait.UsedFile, Path: rep.Used}
+	case rep.Original != 0:
+		v.Action = ParkEvent
+		v.Wait = wait.Reason{Cause: wait.CopiedFile, Path: v.Inv.Event.Path}
+		v.Reads = append(v.Reads, fs.Pre{Ino: rep.Original})
 	}
 	return nil
 }

@@ -168,6 +168,8 @@ func (r *request) describe(from *admin.Outcome, own bool) fileOutcome {
 		o.Note = "It waits for " + inFolder(w.Path) + ", which could not be processed."
 	case w.Cause == wait.FailedStage:
 		o.Note = "It waits for another file, which could not be processed."
+	case w.Cause == wait.CopiedFile:
+		o.Note = "It waits, since it is a copy of a file that has been processed already."
 	case !w.Cause.OfFile() || w.Own:
 	case !r.mayName(w.Path, from, w.Cause == wait.MissingFile):
 		o.Note = "It waits for another file."

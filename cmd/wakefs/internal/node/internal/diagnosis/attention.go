@@ -163,6 +163,10 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
 			"send that file, or take the pair as it is with `function run --now`; for all that wait, run",
 			"function", "waiting", f.Name)
+	case w.Cause == wait.CopiedFile:
+		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
+			"handle the copy too with `function run --now`, or drop the event; for all that wait, run",
+			"function", "waiting", f.Name)
 	case w.Cause.OfFile():
 		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
 			"complete that file, or drop the event; for all that wait, run", "function", "waiting", f.Name)
