@@ -185,6 +185,39 @@ func TestPairIsNotMixed(t *testing.T) {
 	n.exits(exitOK, "files book --check")
 }
 
+func TestConverterBeforeALedger(t *testing.T) {
+	n := startNode(t)
+	n.deploy("book", booking("//wake:on ready /joined/*", ""))
+	n.deploy("join", handler("//wake:on ready /in/*.csv\n//wake:needs {name}.xml", `head, _ := c.ReadText(e.Path)
+		mate, _ := c.ReadText(e.Path + ".xml")
+		return c.WriteFile("/joined/"+e.Name, []byte(head+"+"+mate))`))
+	send := func(day string) {
+		n.write("in/a.csv", day)
+		n.write("in/a.csv.xml", day)
+	}
+	send("mon")
+	n.ok("function", "wait")
+
+	n.write("in/a.csv", "tue")
+	n.eventually("the event waits for its mate", func() error {
+		if said := n.exits(exitOK, "why /in/a.csv"); !strings.Contains(said, "is sent again") {
+			return errors.New(said)
+		}
+		return nil
+	})
+	n.write("in/a.csv.xml", "tue")
+	n.ok("function", "wait")
+	n.exits(exitOK, "files join --check")
+
+	n.ok("function", "disable", "join")
+	send("wed")
+	send("thu")
+	n.ok("function", "enable", "join")
+	n.awaitFunctions(true)
+	n.expect("book", "mon+mon tue+tue thu+thu ")
+	n.exits(exitAttention, "files join --check", "overwritten before its call")
+}
+
 func TestMoveOverS3IsAMove(t *testing.T) {
 	n := startNode(t, "--s3", "127.0.0.1:0")
 	n.deploy("book", booking("//wake:on ready /inbox/*", ""))

@@ -697,10 +697,13 @@ func (t *txn) passHabitOn(inv *fs.Invocation) error {
 		}
 
 		s, err := t.queue.ledgerFor(w.name)
-		if s != nil && err == nil {
-			err = t.setHabit(w, s, habit{briefVersion(w.version), true})
+		if s == nil || err != nil {
+			return err
 		}
-		if err != nil {
+		if inv.AddedUp && len(w.needs) > 0 && !w.needsFolder {
+			err = t.markPairUsed(w, s, &a)
+		}
+		if err := orElse(err, t.setHabit(w, s, habit{briefVersion(w.version), true})); err != nil {
 			return err
 		}
 	}

@@ -160,6 +160,27 @@ func (t *txn) recordParts(w *subscriber, s *stats, inv *fs.Invocation, m marks) 
 	return nil
 }
 
+// markPairUsed lets the call of an ancestor count as one whose effects add up, because that for its
+// result is one.
+func (t *txn) markPairUsed(w *subscriber, s *stats, a *fs.Ancestor) error {
+	s.hasOnce = true
+	mark := func(o *outcome) bool {
+		isOfCall := o.ledger.main() == s.id && o.call == a.ID
+		if isOfCall {
+			o.marks |= markAddsUp
+		}
+		return isOfCall
+	}
+
+	for _, p := range append(w.partsOf(a.Path), a.Path) {
+		_, ino, err := entryAt(t.v, p)
+		if err := orElse(err, t.editOutcomes(ino, mark)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // renameHeadOfMates marks the mates of a skipped head as used with its present name. A new head of
 // that name must wait for new mates too.
 func (q *txQueue) renameHeadOfMates(w *subscriber, s *stats, head string, call fs.InvocationID) error {
