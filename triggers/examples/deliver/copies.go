@@ -23,6 +23,7 @@ const (
 const (
 	nameAttr = "user.name" // its path below In
 	partAttr = "user.part" // the Version of what a plain upload has left on the server, or anyPart
+	markAttr = "user.mark" // the path of its markOf
 )
 
 func hashOf(text string) string {
@@ -34,6 +35,11 @@ func hashOf(text string) string {
 func versionsOf(e wake.Event) string { return State + "/waiting/" + hashOf(e.Path) }
 
 func copyOf(e wake.Event) string { return fmt.Sprintf("%s/%020d", versionsOf(e), e.Time.UnixNano()) }
+
+// markOf returns the path of a symbolic link, which leads to the waiting copy of a file's content.
+func markOf(file wake.FileInfo) string {
+	return fmt.Sprintf("%s/files/%d-%d", State, file.Ino(), file.DataVersion())
+}
 
 func nameOf(e wake.Event) string { return strings.TrimPrefix(e.Path, strings.TrimSuffix(In, "/")+"/") }
 
@@ -73,6 +79,20 @@ func (c *call) keepCopy(e wake.Event) error {
 		return c.Reject(e, "it is not delivered: "+err.Error())
 	}
 
+	file, err := c.Stat(e.Path)
+	if errors.Is(err, fs.ErrPermission) {
+		return wake.Permanent(err)
+	}
+	if err != nil {
+		return err
+	}
+	if other, err := c.otherNameOf(e, file); other != "" || err != nil {
+		if err == nil {
+			c.Logf("skipped %q, since it is a hard link of %q, which waits", nameOf(e), other)
+		}
+		return err
+	}
+
 	versions, err := c.copiesOf(e)
 	if err != nil {
 		return err
@@ -102,8 +122,43 @@ func (c *call) keepCopy(e wake.Event) error {
 		c.Chmod(copyOf(e), 0o600),
 		c.Chtimes(copyOf(e), copied, copied),
 		c.SetXattr(copyOf(e), nameAttr, []byte(nameOf(e))),
+		c.SetXattr(copyOf(e), markAttr, []byte(markOf(file))),
+		c.MkdirAll(State+"/files"),
+		c.RemoveAll(markOf(file)),
+		c.Symlink(copyOf(e), markOf(file)),
 		c.Postpone(e, 0, ""),
 	)
+}
+
+// otherNameOf returns the hard link under which the content of a file waits already, or "". Once it
+// has been delivered, wakefs skips the further names itself.
+func (c *call) otherNameOf(e wake.Event, file wake.FileInfo) (string, error) {
+	if file.Nlink() < 2 || e.OldPath != "" {
+		return "", nil
+	}
+	name, err := c.GetXattr(markOf(file), nameAttr)
+	if errors.Is(err, fs.ErrNotExist) || string(name) == nameOf(e) {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+
+	// The copy may be that of a dropped event, whose name has gone since.
+	if other, err := c.Stat(path.Join(In, string(name))); err != nil || other.Ino() != file.Ino() {
+		return "", nil
+	}
+	return string(name), nil
+}
+
+// removeCopy also removes the mark of a copy. Those of release 0.10.0 have none.
+func (c *call) removeCopy(copied string) error {
+	if mark, err := c.GetXattr(copied, markAttr); err == nil {
+		if target, err := c.Readlink(string(mark)); err == nil && target == copied {
+			return errors.Join(c.Remove(string(mark)), c.Remove(copied))
+		}
+	}
+	return c.Remove(copied)
 }
 
 // makeRoom reports whether another version of a file may wait.
@@ -121,7 +176,7 @@ func (c *call) makeRoom(e wake.Event, versions []wake.FileInfo) (bool, error) {
 		return false, nil
 	}
 	c.Logf("skipped the previous version of %q, since too many wait for the server", nameOf(e))
-	return true, c.Remove(path.Join(versionsOf(e), versions[len(versions)-1].Name()))
+	return true, c.removeCopy(path.Join(versionsOf(e), versions[len(versions)-1].Name()))
 }
 
 // copiesOf lists the copies of an event's file, oldest first. Their order is that of their times,
@@ -140,13 +195,13 @@ func (c *call) removeCopiesUpTo(e wake.Event) error {
 	}
 
 	own := slices.IndexFunc(versions, func(info wake.FileInfo) bool { return info.Name() == path.Base(copyOf(e)) })
-	if own == len(versions)-1 {
-		return c.RemoveAll(versionsOf(e))
-	}
 	for _, info := range versions[:own+1] {
-		if err := c.Remove(path.Join(versionsOf(e), info.Name())); err != nil {
+		if err := c.removeCopy(path.Join(versionsOf(e), info.Name())); err != nil {
 			return err
 		}
+	}
+	if own == len(versions)-1 {
+		return c.RemoveAll(versionsOf(e))
 	}
 	return nil
 }

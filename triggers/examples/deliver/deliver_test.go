@@ -198,6 +198,22 @@ func TestLostResponses(t *testing.T) {
 }
 
 // A call may lack an event of the batch that is under way, and a later call may have it.
+func TestFileWithTwoNamesIsSentOnce(t *testing.T) {
+	p := newPartner(t)
+	p.add("a", "1")
+	if err := p.Link(In+"/a", In+"/b"); err != nil {
+		t.Fatal(err)
+	}
+	p.send(wake.Arrive, In+"/b")
+	p.add("c", "1")
+	p.work()
+	p.want("a link and an equal file", "a=1", "c=1")
+
+	if marks, err := p.ReadDir(State + "/files"); len(marks) > 0 || err != nil {
+		t.Errorf("%d marks are left: %v", len(marks), err)
+	}
+}
+
 func TestEventThatMissesACall(t *testing.T) {
 	for cut := 1; cut <= 7; cut++ {
 		p := newPartner(t)
