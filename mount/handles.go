@@ -37,6 +37,7 @@ type handle struct {
 	// The writer is one of comparers, and not the opener. Before a write, that is said of the last
 	// other program that has closed the handle.
 	compared atomic.Bool
+	gap      atomic.Pointer[string] // why the content before its appends is unfinished, or nil
 
 	opener    smbd.Kind   // immutable; see samba.go
 	abandoned atomic.Bool // smbd has closed it without a connection

@@ -3,6 +3,7 @@ package mount
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"path"
@@ -10,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
@@ -23,7 +25,8 @@ import (
 // takes the report back.
 //
 // An append counts only if it is a program's output, and not its log (appendsOutput). Even then a
-// signal is no failure, because that is how a program that collects records usually ends.
+// signal is no failure, because that is how a program that collects records usually ends. Such
+// output does not complete a file that an earlier writer has left unfinished.
 //
 // A writer is judged when it lets go of the file: at the close of a descriptor, or at the release
 // if it has written since, through a mapping or an io_uring.
@@ -84,6 +87,21 @@ func (m *Mount) noteAppend(fh uint64, o *handle, thread uint32) {
 	}
 }
 
+// noteGap comes before each write. It finds out whether the first one of a handle appends a
+// program's output to an unfinished file.
+func noteGap(ctx context.Context, o *handle, in *gofuse.WriteIn) error {
+	isFirstAppend := in.Flags&unix.O_APPEND != 0 && in.Offset > 0 && o.appender.Load() == 0
+	if !isFirstAppend || !appendsOutput(in.Pid, o.file.Ino()) {
+		return nil
+	}
+
+	reason, err := o.file.WhyUnfinished(ctx)
+	if reason != "" {
+		o.gap.Store(&reason)
+	}
+	return err
+}
+
 // appendsOutput reports whether a file is the standard output of a thread, as with >>. It is a log
 // instead if it takes the thread's errors too, or has the name of one.
 func appendsOutput(thread uint32, ino fs.Ino) bool {
@@ -113,6 +131,9 @@ func noteFailure(o *handle, err error) {
 
 // noteClose judges a writer if one of its threads lets go of the file because it exits.
 func (m *Mount) noteClose(o *handle, thread uint32) {
+	if reason := o.gap.Load(); reason != nil {
+		o.file.BreakOff(*reason)
+	}
 	last := o.writer.Load()
 	if last == 0 {
 		return

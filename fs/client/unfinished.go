@@ -44,6 +44,28 @@ func (h *Handle) IsWhole(ctx context.Context) (bool, error) {
 	return false, err
 }
 
+// WhyUnfinished returns the reason for which the present content is unfinished, or "".
+func (h *Handle) WhyUnfinished(ctx context.Context) (string, error) {
+	f := h.f
+	f.mu.Lock()
+	reason, isChanged := f.mu.unfinished, f.mu.arrival.isDue()
+	f.mu.Unlock()
+	if reason != "" || isChanged {
+		return reason, nil
+	}
+
+	mark, err := f.c.meta.GetXattr(ctx, f.ino, fs.UnfinishedXattr)
+	if fs.KindOf(err) == fs.KindNoAttr {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	a, err := f.c.meta.GetAttr(ctx, f.ino)
+	reason, _ = fs.WhyUnfinished(&a, mark)
+	return reason, err
+}
+
 // HasHole reports whether the file has a range that was never written. It commits the writes.
 func (h *Handle) HasHole(ctx context.Context) (bool, error) {
 	hole, err := h.Seek(ctx, 0, true)

@@ -171,6 +171,21 @@ os._exit(0)'`
 	n.stop()
 }
 
+func TestAppendedOutputCompletesNoFile(t *testing.T) {
+	n := startNode(t)
+	n.deployPublish()
+
+	n.script(`cd %q; sh -c 'printf ha; exit 3' >> joined || true; printf l >> joined`, n.path(watched))
+	n.holdsBack("joined", "exited with code 3")
+	n.script(`cd %q; printf f >> joined`, n.path(watched))
+	n.holdsBack("joined", "exited with code 3")
+
+	// A program that opens the file itself may resume a download.
+	n.script(`cd %q; sh -c 'printf wh; exit 3' > resumed || true; printf ole | tee -a resumed`, n.path(watched))
+	n.expect("resumed", "whole")
+	n.stop()
+}
+
 func TestRefusedWritesAreMarked(t *testing.T) {
 	n := startNode(t)
 	n.deployPublish()
