@@ -42,7 +42,7 @@ const (
 	OpenFile       Cause = "open-file"
 	UnfinishedFile Cause = "unfinished-file" // Detail says how its writer has broken off
 	UsedFile       Cause = "used-file"       // a part of a pair, whose other part has been sent again
-	CopiedFile     Cause = "copied-file"     // of a handled file, which may be the first half of a move
+	CopiedFile     Cause = "copied-file"     // a copy of a handled file, which may be moving
 	Lock           Cause = "lock"            // on a mount, of a file that a program wants to write
 )
 

@@ -21,9 +21,9 @@ func (w *subscriber) sourceOf(inv *fs.Invocation) fs.Content {
 	return fs.Content{Ino: inv.Event.Ino, Version: inv.Announced.Content}
 }
 
-// withSources returns the descent of an event at a path as it is, if the path stands for the file of
-// the call alone. Otherwise it may have news from elsewhere, as an index has, or a folder that many
-// calls fill.
+// withSources returns the descent of an event at a path as it is, if the path stands for the file
+// of the call alone. Otherwise it may have news from elsewhere, as an index has, or a folder that
+// many calls fill.
 func (ev *txEvents) withSources(line []fs.Ancestor, p string) []fs.Ancestor {
 	if !slices.ContainsFunc(line, hasSource) {
 		return line
@@ -89,8 +89,8 @@ func (t *txn) recordSources(s *stats, inv *fs.Invocation) error {
 
 		known, err := sourceEntry(t.v, s.id, &a)
 		if known == nil && err == nil {
-			err = t.queue.putBeside(n, outcome{
-				ledger: s.id.sources(), link: hashOf(0, a.Trigger), verdict: verdictOpen, // it gives the source no state
+			err = t.queue.putBeside(n, outcome{ // as an open entry, it gives the source no state
+				ledger: s.id.sources(), link: hashOf(0, a.Trigger), verdict: verdictOpen,
 				call: inv.ID, covers: a.Source.Version, madeBy: a.ID,
 			})
 		}
