@@ -173,13 +173,13 @@ func TestImports(t *testing.T) {
 	}
 	// Package waketest shares the rules for results with the node. These packages are checked too.
 	plain := []string{
-		"github.com/wakefs/wakefs/fs", "github.com/wakefs/wakefs/fs/acl",
+		"github.com/wakefs/wakefs/fs", "github.com/wakefs/wakefs/fs/acl", "github.com/wakefs/wakefs/fs/glob",
 		"github.com/wakefs/wakefs/triggers/internal/filenames", "github.com/wakefs/wakefs/triggers/internal/wholefile",
 		"github.com/wakefs/wakefs/triggers/internal/result", "github.com/wakefs/wakefs/triggers/internal/memfs",
 	}
 	for _, pattern := range []string{
 		"*.go", "waketest/*.go", "../internal/result/*.go", "../internal/memfs/*.go", "../../fs/acl/*.go", "../../fs/*.go",
-		"../internal/filenames/*.go", "../internal/wholefile/*.go",
+		"../internal/filenames/*.go", "../internal/wholefile/*.go", "../../fs/glob/*.go",
 	} {
 		names, err := filepath.Glob(pattern)
 		if err != nil || len(names) == 0 {
