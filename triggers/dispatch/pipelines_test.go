@@ -401,7 +401,7 @@ func TestPassOfFormerLeaderGoesOn(t *testing.T) {
 	onStage(t, takesASecond, func(t *testing.T, s *stage) {
 		s.oldFiles("/f", 3)
 		s.deploy("f", "//wake:on ready /f/**\n"+handle)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute + refreshEvery/2) // the leader looks only when the pass has begun
 
 		present := s.d
 		s.mu.Lock()
