@@ -136,7 +136,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	n.write("in/bad", "no workbook")
 	n.write("in/good", string(book))
 	n.expect("out/good", "- price: \"0.3\"\n  on_day: \"2026-01-31\"\n- price: \"1234567890123\"\n")
-	n.ok("function", "wait")
+	n.awaitFunctions(true)
 	if out := n.ok("function", "dead"); !strings.Contains(out, "giving up: read /in/bad: not in the expected format") {
 		t.Errorf("the dead letter lacks the message:\n%s", out)
 	}

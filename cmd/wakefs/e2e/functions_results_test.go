@@ -178,6 +178,7 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 	n.write("in/may/a", "x")
 	n.write("in/june/a", "x")
 
+	n.awaitFunctions(true)
 	n.wantStates("mirrored", fileStates{"/in/may/a": fs.FileDone, "/in/june/a": fs.FileDone})
 	for _, name := range []string{"plain", "named"} {
 		states := n.statesOf(name)

@@ -27,8 +27,10 @@ func TestArchiveLosesNoOtherFile(t *testing.T) {
 		wakefs function new paths --in /in --out /paths --flat -- zip -q '{out}/{stem}.zip' {file}
 		for f in flat paths; do wakefs function install ./$f --allow --yes; done`)
 
-	n.eachThenWait("echo draft >in/may/report.txt", "echo may >in/may/report.txt", "echo june >in/june/report.txt",
-		"echo table >in/june/report.csv")
+	n.eachThenWait("echo draft >in/may/report.txt", "echo may >in/may/report.txt")
+	n.write("in/june/report.txt", "june\n")
+	n.awaitFunctions(true)
+	n.eachThenWait("echo table >in/june/report.csv")
 	states := fileStates{"/in/may/report.txt": fs.FileDone, "/in/june/report.txt": fs.FileDone, "/in/june/report.csv": fs.FileDone}
 	n.wantStates("paths", states)
 	states["/in/june/report.txt"] = fs.FileFailed
@@ -52,7 +54,8 @@ func TestCopyMayRepeatAResult(t *testing.T) {
 	n.exits(exitOK, "files flat --check")
 
 	// The first file is still there, so the result remains its own.
-	n.eachThenWait("echo jun >in/june/b")
+	n.script("echo jun >mnt/in/june/b")
+	n.awaitFunctions(true)
 	n.shows("function files flat", "failed", `is the result of "/in/may/b"`)
 	n.expect("out/b", "may\n")
 }

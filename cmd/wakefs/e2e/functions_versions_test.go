@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// whileDisabled runs a script in the mount while the events of some functions wait.
+// whileDisabled runs a script in the mount while the events of some functions wait. The script
+// must lose a version.
 func (n *testNode) whileDisabled(script string, functions ...string) {
 	n.t.Helper()
 	for _, name := range functions {
@@ -20,7 +21,7 @@ func (n *testNode) whileDisabled(script string, functions ...string) {
 	for _, name := range functions {
 		n.ok("function", "enable", name)
 	}
-	n.ok("function", "wait")
+	n.awaitFunctions(true)
 }
 
 // wantInTrash checks that the only dead letter of a function leads to a version with that content.
@@ -115,7 +116,11 @@ func TestFileThatIsRenamedWhileItIsSentAndTaken(t *testing.T) {
 		}
 		n.must(os.Rename(n.path("in/"+tt.name), n.path(tt.to)))
 		answer <- struct{}{}
-		n.exits(exitOK, "wait --timeout 10s")
+		code := exitOK
+		if tt.to == "kept/d" {
+			code = exitAttention
+		}
+		n.exits(code, "wait --timeout 10s")
 		if len(sent) > 0 {
 			t.Fatalf("%s was sent again", <-sent)
 		}
