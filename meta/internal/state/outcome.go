@@ -54,7 +54,7 @@ type outcome struct {
 
 	// Release 0.10.0 did not store the rest.
 
-	overwritten fs.Version      // only for the entry of a loss (outcome_lost.go)
+	overwritten fs.Version      // that of the inode, at a call or a loss (outcome_lost.go)
 	seen        fs.TxNum        // only for a unit: the last Tx that its call has seen (unit_unseen.go)
 	madeBy      fs.InvocationID // only for the entry of a source (outcome_remade.go)
 	original    original        // only for the entry of a copy (outcome_copies.go)

@@ -174,7 +174,7 @@ func (t *txn) recordReaped(op *fs.Ack, inv *fs.Invocation, reason string) error 
 }
 
 func (t *txn) outcomeOfCall(op *fs.Ack, inv *fs.Invocation, n *inode, reason string) outcome {
-	o := outcome{call: inv.ID, covers: t.coveredBy(&inv.Event, n), version: briefVersion(op.Version)}
+	o := outcome{call: inv.ID, covers: t.coveredBy(&inv.Event, n), version: briefVersion(op.Version), overwritten: n.Overwritten}
 	if reason != "" {
 		o.verdict = verdictRejected
 		o.reason = strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")

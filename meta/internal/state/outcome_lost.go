@@ -431,8 +431,11 @@ func (t *txn) isAccountedFor(s *stats, inv *fs.Invocation, n *inode) (bool, erro
 			return o.overwritten == a.Overwritten && (a.Content <= o.covers || inv.Event.IsFolderArrival())
 		}
 		// A call that had handled the bytes of a dead letter would have ended that.
-		if inv.Dead || o.ledger == s.id.earlier() {
+		if inv.Dead {
 			return false
+		}
+		if o.ledger == s.id.earlier() { // as after the call for another name of the file
+			return a.Content <= o.covers && o.overwritten == a.Overwritten && o.marks&markPart == 0
 		}
 
 		isOfLaterBytes := n != nil && n.Overwritten > a.Overwritten && o.covers >= n.Overwritten
