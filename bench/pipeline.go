@@ -56,17 +56,19 @@ func Handle(c *wake.Context, e wake.Event) error {
 func (b *bench) pipeline(ctx context.Context) error {
 	parts := b.sizes.parts
 	for range b.config.rounds {
-		var took [3]float64
+		// Both large runs follow a small one, since the node frees the files of a run during the next.
+		var took [4]float64
 		for i, run := range [...]struct {
 			parts  int
 			counts bool
-		}{{parts, false}, {parts, true}, {parts / 10, true}} {
+		}{{parts / 10, true}, {parts, false}, {parts / 10, true}, {parts, true}} {
 			var err error
 			if took[i], err = b.node.deliverOnce(ctx, run.parts, run.counts); err != nil {
 				return err
 			}
 		}
-		b.put(sample{pipelineTime, took[1]}, sample{pipelineWait, took[1] / took[0]}, sample{pipelineScale, took[1] / took[2]})
+		small, alone, whole := (took[0]+took[2])/2, took[1], took[3]
+		b.put(sample{pipelineTime, whole}, sample{pipelineWait, whole / alone}, sample{pipelineScale, whole / small})
 	}
 	return nil
 }
