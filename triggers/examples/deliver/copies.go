@@ -36,7 +36,8 @@ func versionsOf(e wake.Event) string { return State + "/waiting/" + hashOf(e.Pat
 
 func copyOf(e wake.Event) string { return fmt.Sprintf("%s/%020d", versionsOf(e), e.Time.UnixNano()) }
 
-// markOf returns the path of a symbolic link, which leads to the waiting copy of a file's content.
+// markOf returns the path of a folder with a symbolic link to each waiting copy of a file's content.
+// A file has several if it is renamed or linked while it waits, and the server gets only one.
 func markOf(file wake.FileInfo) string {
 	return fmt.Sprintf("%s/files/%d-%d", State, file.Ino(), file.DataVersion())
 }
@@ -86,11 +87,13 @@ func (c *call) keepCopy(e wake.Event) error {
 	if err != nil {
 		return err
 	}
-	if other, err := c.otherNameOf(e, file); other != "" || err != nil {
-		if err == nil {
-			c.Logf("skipped %q, since it is a hard link of %q, which waits", nameOf(e), other)
-		}
+	twins, err := c.twinsOf(nameOf(e), markOf(file))
+	if err != nil {
 		return err
+	}
+	if at := slices.IndexFunc(twins, func(d delivery) bool { return d.note.IsDelivered }); at >= 0 {
+		c.logTwin(nameOf(e), twins[at].Name)
+		return nil
 	}
 
 	versions, err := c.copiesOf(e)
@@ -123,42 +126,59 @@ func (c *call) keepCopy(e wake.Event) error {
 		c.Chtimes(copyOf(e), copied, copied),
 		c.SetXattr(copyOf(e), nameAttr, []byte(nameOf(e))),
 		c.SetXattr(copyOf(e), markAttr, []byte(markOf(file))),
-		c.MkdirAll(State+"/files"),
-		c.RemoveAll(markOf(file)),
-		c.Symlink(copyOf(e), markOf(file)),
+		c.MkdirAll(markOf(file)),
+		c.RemoveAll(markOf(file)+"/"+hashOf(copyOf(e))),
+		c.Symlink(copyOf(e), markOf(file)+"/"+hashOf(copyOf(e))),
 		c.Postpone(e, 0, ""),
 	)
 }
 
-// otherNameOf returns the hard link under which the content of a file waits already, or "". Once it
-// has been delivered, wakefs skips the further names itself.
-func (c *call) otherNameOf(e wake.Event, file wake.FileInfo) (string, error) {
-	if file.Nlink() < 2 || e.OldPath != "" {
-		return "", nil
-	}
-	name, err := c.GetXattr(markOf(file), nameAttr)
-	if errors.Is(err, fs.ErrNotExist) || string(name) == nameOf(e) {
-		return "", nil
-	}
-	if err != nil {
-		return "", err
+// twinsOf returns the copies of a content that wait under other names. Once the event of one has
+// ended, wakefs skips the further names itself.
+func (c *call) twinsOf(name, mark string) (twins []delivery, err error) {
+	if mark == "" { // the copy is from release 0.10.0
+		return nil, nil
 	}
 
-	// The copy may be that of a dropped event, whose name has gone since.
-	if other, err := c.Stat(path.Join(In, string(name))); err != nil || other.Ino() != file.Ino() {
-		return "", nil
-	}
-	return string(name), nil
-}
-
-// removeCopy also removes the mark of a copy. Those of release 0.10.0 have none.
-func (c *call) removeCopy(copied string) error {
-	if mark, err := c.GetXattr(copied, markAttr); err == nil {
-		if target, err := c.Readlink(string(mark)); err == nil && target == copied {
-			return errors.Join(c.Remove(string(mark)), c.Remove(copied))
+	links, err := c.entriesOf(mark)
+	for i := 0; i < len(links) && err == nil; i++ {
+		var d delivery
+		if d.Copy, err = c.Readlink(path.Join(mark, links[i].Name())); err == nil {
+			d, err = c.describe(d)
+		}
+		if !d.isGone && d.Name != name {
+			twins = append(twins, d)
 		}
 	}
-	return c.Remove(copied)
+	return twins, err
+}
+
+func (c *call) logTwin(name, delivered string) {
+	c.Logf("skipped %q, since the server has got that file as %q", name, delivered)
+}
+
+// markOfCopy returns "" for a copy of release 0.10.0.
+func (c *call) markOfCopy(copied string) (string, error) {
+	mark, err := c.GetXattr(copied, markAttr)
+	if errors.Is(err, wake.ErrNoXattr) {
+		return "", nil
+	}
+	return string(mark), err
+}
+
+// removeCopy also removes the note and the mark of a copy.
+func (c *call) removeCopy(copied string) error {
+	mark, err := c.markOfCopy(copied)
+	err = errors.Join(err, c.Remove(copied), c.RemoveAll(noteOf(delivery{Copy: copied})))
+	if mark == "" || err != nil {
+		return err
+	}
+
+	links, err := c.entriesOf(mark)
+	if len(links) > 1 {
+		mark += "/" + hashOf(copied)
+	}
+	return errors.Join(err, c.RemoveAll(mark))
 }
 
 // makeRoom reports whether another version of a file may wait.

@@ -197,7 +197,6 @@ func TestLostResponses(t *testing.T) {
 	}
 }
 
-// A call may lack an event of the batch that is under way, and a later call may have it.
 func TestFileWithTwoNamesIsSentOnce(t *testing.T) {
 	p := newPartner(t)
 	p.add("a", "1")
@@ -214,6 +213,35 @@ func TestFileWithTwoNamesIsSentOnce(t *testing.T) {
 	}
 }
 
+func TestFileThatIsRenamedWhileItWaitsIsSentOnce(t *testing.T) {
+	for steps := range 3 {
+		p := newPartner(t)
+		p.add("scan", "1")
+		for range steps {
+			if err := p.step(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := p.Rename(In+"/scan", In+"/invoice"); err != nil {
+			t.Fatal(err)
+		}
+		p.send(wake.Arrive, In+"/invoice")
+		p.work()
+		p.want(fmt.Sprintf("a rename after %d steps", steps), "scan=1")
+	}
+
+	p := newPartner(t)
+	p.add("scan", "1")
+	p.waiting = nil // a person drops the event
+	if err := p.Rename(In+"/scan", In+"/invoice"); err != nil {
+		t.Fatal(err)
+	}
+	p.send(wake.Arrive, In+"/invoice")
+	p.work()
+	p.want("a rename after a drop", "invoice=1")
+}
+
+// A call may lack an event of the batch that is under way, and a later call may have it.
 func TestEventThatMissesACall(t *testing.T) {
 	for cut := 1; cut <= 7; cut++ {
 		p := newPartner(t)

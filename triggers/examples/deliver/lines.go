@@ -28,7 +28,8 @@ type delivery struct {
 	// Only the deliveries in call.lines have these.
 	event  int // the index in call.events, or noEvent
 	size   int64
-	isGone bool // the file was deleted, or the copy was skipped
+	mark   string // see markOf
+	isGone bool   // the file was deleted, or the copy was skipped
 	note   note
 }
 
@@ -94,6 +95,9 @@ func (c *call) describe(d delivery) (_ delivery, err error) {
 
 	name, err := c.GetXattr(d.Copy, nameAttr)
 	d.Name, d.size = string(name), info.Size()
+	if err == nil {
+		d.mark, err = c.markOfCopy(d.Copy)
+	}
 	return d, err
 }
 
@@ -164,12 +168,14 @@ func (c *call) awaitSchedule(held delivery, event int) error {
 	return errors.Join(c.writeNote(held, held.note), c.Postpone(c.events[event], delay, held.note.Reason))
 }
 
-// firstBatch returns deliveries in which a server can take no two files or folders for the same.
+// firstBatch returns deliveries in which a server can take no two files or folders for the same,
+// and which have no twins among them.
 func firstBatch(due []delivery) (batch []delivery) {
 	var size int64
-	spellings := map[string]string{}
+	spellings, marks := map[string]string{}, map[string]bool{}
 	for _, d := range due {
-		if len(batch) < batchFiles && size < batchBytes && addSpellings(spellings, d.Name) {
+		if len(batch) < batchFiles && size < batchBytes && !marks[d.mark] && addSpellings(spellings, d.Name) {
+			marks[d.mark] = d.mark != ""
 			batch = append(batch, d)
 			size += d.size
 		}

@@ -65,7 +65,17 @@ func (c *call) delivered(d delivery) error {
 	if isEarlier(d) {
 		return c.removeEarlier(d)
 	}
-	return errors.Join(c.noteOvertaken(d.Name), c.writeNote(d, note{IsDelivered: true}))
+
+	mark, err := c.markOfCopy(d.Copy)
+	if err != nil {
+		return err
+	}
+	twins, err := c.twinsOf(d.Name, mark)
+	for _, twin := range twins {
+		c.logTwin(twin.Name, d.Name)
+		err = cmp.Or(err, c.writeNote(twin, note{IsDelivered: true}))
+	}
+	return errors.Join(err, c.noteOvertaken(d.Name), c.writeNote(d, note{IsDelivered: true}))
 }
 
 // hold records why the server has not taken a file.
