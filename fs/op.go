@@ -446,6 +446,9 @@ type Ack struct {
 	// Certain says that a false AddsUp can be trusted. A program hides that it looked for the table
 	// which it then created.
 	Certain bool
+	// Remakes says that only appends beside the file's results add up, and that the function cannot
+	// use the network; see Repetition.Remakes.
+	Remakes bool
 }
 
 // Sources is a list that is sorted by Result. An Ack points to it in order to stay comparable.

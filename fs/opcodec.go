@@ -441,7 +441,8 @@ func (o *Ack) append(b []byte) []byte {
 	b = AppendUint(b, o.ID)
 	b = AppendUint(b, o.Attempt)
 	b = o.Report.Append(b)
-	hasTail := o.Step != 0 || o.Again || o.HalfWritten || o.AddsUp || o.Certain
+	hasEffect := o.AddsUp || o.Certain || o.Remakes
+	hasTail := o.Step != 0 || o.Again || o.HalfWritten || hasEffect
 	if o.Version != "" || o.NoUndo || o.Sources != nil || hasTail {
 		b = AppendBool(AppendBytes(b, o.Version), o.NoUndo)
 	}
@@ -458,11 +459,14 @@ func (o *Ack) append(b []byte) []byte {
 	if hasTail {
 		b = AppendBool(AppendUint(b, o.Step), o.Again)
 	}
-	if o.HalfWritten || o.AddsUp || o.Certain {
+	if o.HalfWritten || hasEffect {
 		b = AppendBool(b, o.HalfWritten)
 	}
-	if o.AddsUp || o.Certain {
+	if hasEffect {
 		b = AppendBool(AppendBool(b, o.AddsUp), o.Certain)
+	}
+	if o.Remakes {
+		b = AppendBool(b, true)
 	}
 	return b
 }
@@ -485,7 +489,7 @@ func (o *Ack) decode(d *Decoder) {
 	}
 
 	o.Step, o.Again, o.HalfWritten = d.Uint(), d.Bool(), d.Bool()
-	o.AddsUp, o.Certain = d.Bool(), d.Bool()
+	o.AddsUp, o.Certain, o.Remakes = d.Bool(), d.Bool(), d.Bool()
 	if len(*o.Sources) == 0 {
 		o.Sources = nil
 	}

@@ -113,6 +113,9 @@ const (
 type Repetition struct {
 	// Call has handled the present content of the file and of its whole unit.
 	Call InvocationID
+	// Remakes says that a further call may make the results again, if that call adds nothing up and
+	// has no further step. The function's last call that added up had Ack.Remakes.
+	Remakes bool
 	// Used is the path of a part that such a call has used, while another part of the pair is new.
 	Used string
 	// Original is a file that such a call has handled, and of which this one is a copy. The two count

@@ -344,6 +344,7 @@ func serveRepetition(ctx context.Context, m fs.Meta, r *request) error {
 	}
 	rep, err := m.Repetition(ctx, trigger, id, addsUp)
 	r.out = fs.AppendUint(fs.AppendBytes(fs.AppendUint(r.out, rep.Call), rep.Used), rep.Original)
+	r.out = fs.AppendBool(r.out, rep.Remakes)
 	return err
 }
 

@@ -277,6 +277,7 @@ func (s *metaSession) Repetition(ctx context.Context, trigger string, id fs.Invo
 		return fs.Repetition{}, err
 	}
 	rep := fs.Repetition{Call: fs.InvocationID(cl.d.Uint()), Used: cl.d.String(), Original: fs.Ino(cl.d.Uint())}
+	rep.Remakes = cl.d.Bool()
 	return rep, cl.decodeErr()
 }
 

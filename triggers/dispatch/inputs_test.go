@@ -245,6 +245,7 @@ func TestWhichCallsAddUp(t *testing.T) {
 		{"an append", func(w testcluster.World) error { return appendTo(w, "/public") }, true},
 		{"the first append", func(w testcluster.World) error { return appendTo(w, "/new") }, true},
 		{"a log in its state", func(w testcluster.World) error { return appendTo(w, "/state/f/log") }, false},
+		{"rows in its state", func(w testcluster.World) error { return appendTo(w, "/state/f/catalog") }, true},
 		{"a ledger in its state", func(w testcluster.World) error {
 			return errors.Join(appendTo(w, "/state/f/new"), readAll(w, "/state/f/new"))
 		}, true},

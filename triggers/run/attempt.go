@@ -25,11 +25,12 @@ type attempt struct {
 	dryRun  bool       // it sends no HTTP request
 	entry   *funcapi.Entry
 
-	began time.Time
-	host  *host.Host // nil until prepare has succeeded
-	live  *LiveHost
-	tx    *fs.Tx // the changes of a function that has succeeded
-	facts facts
+	began  time.Time
+	host   *host.Host // nil until prepare has succeeded
+	live   *LiveHost
+	tx     *fs.Tx      // the changes of a function that has succeeded
+	effect host.Effect // of those changes, if the call is queued
+	facts  facts
 	// keepsData says that cleanUp must not delete the stripes that the run has written.
 	keepsData bool
 
@@ -134,6 +135,13 @@ func (a *attempt) examineFailure(ctx context.Context) {
 // store writes the data of a function that has succeeded to the disks, and builds a.tx.
 func (a *attempt) store(ctx context.Context) {
 	h, e, f := a.host, a.entry, &a.facts
+	if a.pass != nil {
+		if dropped, err := a.judgeEffect(ctx); dropped || err != nil {
+			f.lostErr, f.commitErr = err, fs.Errorf("commit", fs.KindConflict, "", "another call has handled its file")
+			return
+		}
+	}
+
 	a.tx, f.storeErr = h.Fold(ctx)
 	a.examineCluster()
 	f.changedSinceGate = f.storeErr == nil && !a.pass.Covers(a.tx.Pre)
@@ -162,14 +170,7 @@ func (a *attempt) commit(ctx context.Context) CallEnd {
 	h, f := a.host, &a.facts
 	a.tx.Time = a.runner.o.Clock()
 	if a.pass != nil {
-		effect := h.Effect()
-		if effect >= host.RewritesOwn && !f.usedNetwork {
-			if dropped, err := a.dropRepetitions(ctx); dropped || err != nil {
-				f.lostErr, f.commitErr = err, fs.Errorf("commit", fs.KindConflict, "", "another call has handled its file")
-				return classify(f)
-			}
-		}
-		a.acknowledge(effect)
+		a.acknowledge()
 	}
 	f.lostErr = h.Seal(ctx, a.tx)
 	if f.lostErr != nil {
@@ -190,7 +191,7 @@ func (a *attempt) commit(ctx context.Context) CallEnd {
 }
 
 // acknowledge adds an fs.Ack for each event of the call to its Tx.
-func (a *attempt) acknowledge(effect host.Effect) {
+func (a *attempt) acknowledge() {
 	tx, e, spec := a.tx, a.entry, a.prog.Spec
 	if a.call[0].Event.Step > 0 { // its input must not change, whether it has read that or not
 		tx.Pre = append(tx.Pre, a.pass.Judged...)
@@ -202,8 +203,8 @@ func (a *attempt) acknowledge(effect host.Effect) {
 		op := &fs.Ack{ID: inv.ID, Attempt: inv.Attempt, Version: spec.Version, NoUndo: spec.NoHistory}
 		op.Step, op.Again = inv.Event.Step, e.Again || e.Postponed.Has(inv.ID)
 		op.HalfWritten = slices.Contains(a.pass.HalfWritten, inv.ID)
-		op.AddsUp = effect == host.AddsUp || a.facts.usedNetwork
-		op.Certain = effect == host.Repeats && len(spec.Run) == 0 && spec.Image == nil
+		op.AddsUp, op.Remakes = a.effect >= host.AlsoAppends || a.facts.usedNetwork, a.remakes()
+		op.Certain = a.effect == host.Repeats && len(spec.Run) == 0 && spec.Image == nil
 		if i == 0 {
 			op.Report = ReportOf(e) // covers the whole call
 			op.Sources = a.host.Sources()

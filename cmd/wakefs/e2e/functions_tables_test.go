@@ -60,20 +60,65 @@ func TestCopyMayRepeatAResult(t *testing.T) {
 	n.expect("out/b", "may\n")
 }
 
-func TestConverterWithALogRunsAgain(t *testing.T) {
-	n := startNode(t)
-	n.script(`mkdir mnt/in
-		echo 'tr a-z A-Z <"$1" >"$2/$(basename "$1")"; basename "$1" >>"$2/convert.log"' >convert.sh
-		echo 'cat "$1" >>"$2/book.log"' >book.sh`)
-	n.inFolder(`for f in convert book; do
-		wakefs function new $f --in /in --out /$f --flat -- bash $f.sh {file} {out}
-		wakefs function install ./$f --allow --yes; done`)
+// wrapEach installs commands for /in. Each is a line of bash, which gets the file and the folder
+// /NAME.
+func (n *testNode) wrapEach(lines map[string]string) {
+	n.t.Helper()
+	n.script("mkdir -p -m 777 mnt/in")
+	for name, line := range lines {
+		saveFiles(n.t, n.dir, map[string]string{name + ".sh": line})
+		n.inFolder(strings.ReplaceAll(`wakefs function new NAME --in /in --out /NAME --flat -- bash NAME.sh {file} {out}
+			wakefs function install ./NAME --allow --yes`, "NAME", name))
+	}
+}
 
-	n.eachThenWait("echo a >in/first", "echo b >in/scan", "mv in/scan in/letter; mv in/first in/note")
+func TestRenamedFileGetsItsResultAndNoSecondRow(t *testing.T) {
+	n := startNode(t)
+	const convert = `tr a-z A-Z <"$1" >"$2/$(basename "$1")"; `
+	n.wrapEach(map[string]string{
+		"collect": convert + `cat "$1" >>"$2/all.log"`,
+		"daily":   convert + `cat "$1" >>"$2/day-$(cat "$1")-$$-$RANDOM"`,
+		"hoard":   convert + `cat "$1" >>ledger.csv`,
+		"book":    `cat "$1" >>"$2/book.log"`,
+		"number":  `cp "$1" "$2/invoice-$(ls "$2" | wc -l)"`,
+	})
+
+	n.eachThenWait("echo one >in/first", "echo two >in/scan", "mv in/scan in/letter; mv in/first in/note", "ln in/note in/memo")
 	n.exits(exitOK, "wait --file /in/letter")
-	n.script("test -e mnt/convert/letter -a -e mnt/convert/note")
-	n.expect("convert/letter", "B\n")
-	n.expect("book/book.log", "a\nb\n") // without a result, the lines are what the function is for
+	for _, name := range []string{"collect", "daily", "hoard"} {
+		n.script("cd mnt/%s; test -e letter -a -e note -a -e memo", name)
+		n.expect(name+"/letter", "TWO\n")
+	}
+	n.script("cd mnt; cat daily/day-* >days; cat number/* >numbers")
+	for _, rows := range []string{"collect/all.log", "days", "state/hoard/ledger.csv", "book/book.log", "numbers"} {
+		n.expect(rows, "one\ntwo\n")
+	}
+	n.shows("function logs collect", "is left out")
+}
+
+func TestReinstalledLedgerBooksNoFileAgain(t *testing.T) {
+	n := startNode(t)
+	n.wrapEach(map[string]string{"book": `[ -s "$1" ] && cat "$1" >>"$2/rows"`})
+	n.eachThenWait("echo one >in/a")
+	n.inFolder("wakefs function remove book; wakefs function install ./book --allow --yes")
+	n.eachThenWait("mv in/a in/b", "echo two >in/c")
+	n.expect("book/rows", "one\ntwo\n")
+	n.exits(exitOK, "files book --check")
+	n.ok("fsck")
+}
+
+func TestStateCarriesNoPrivateTextIntoAResult(t *testing.T) {
+	testkit.NeedRoot(t)
+	n := startNode(t)
+	n.script("chmod 755 .")
+	n.wrapEach(map[string]string{
+		"changes": `cat previous "$1" >"$2/$(basename "$1")"; sort "$1" >previous`,
+		"count":   `n=$(($(cat counter || echo 0) + 1)); echo $n >counter; cat counter "$1" >"$2/$(basename "$1")"`,
+	})
+	n.eachThenWait("umask 077; echo salary >in/a; chown 1001 in/a", "echo lunch >in/b")
+	n.expect("changes/b", "salary\nlunch\n")
+	n.expect("count/b", "2\nlunch\n")
+	n.wantReaders(1002, "count/b", "changes/a changes/b count/a")
 }
 
 func TestExportOfTableInStateGainsNoReader(t *testing.T) {
@@ -103,7 +148,7 @@ func TestExportOfTableInStateGainsNoReader(t *testing.T) {
 	n.eachThenWait("mkdir ask; touch ask/copy", "touch ask/move", "echo tea >in/d", "touch ask/anew")
 	n.expect("out/export-3.csv", "lunch\nsalary\nsoup\n")
 	n.expect("sums/2", "soup\nsalary\nlunch\n")
-	n.wantReaders(1002, "out/export-1.csv out/c sums/3", "out/export-2.csv out/export-3.csv sums/1 sums/2")
+	n.wantReaders(1002, "out/export-1.csv sums/3", "out/c out/export-2.csv out/export-3.csv sums/1 sums/2")
 	n.shows("function logs sum", `"/sums/1" is closed`, `"/state/sum/table"`)
 }
 

@@ -58,7 +58,7 @@ func (t *txn) findInput(ack *fs.Ack, inv *fs.Invocation) (err error) {
 		t.call.inputs = make(map[fs.InvocationID]fs.Ino)
 	}
 	_, t.call.inputs[inv.ID], err = entryAt(t.v, inv.Event.Path)
-	if err := orElse(err, t.refuseRepetition(inv)); err != nil {
+	if err := orElse(err, t.refuseRepetition(ack, inv)); err != nil {
 		return err
 	}
 	return t.noteLossAtCall(*inv, t.call.inputs[inv.ID])
@@ -131,7 +131,7 @@ func (t *txn) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
 	}
 
 	if reason == "" {
-		if err := t.recordOnce(inv, n, &o); err != nil {
+		if err := t.recordOnce(op, inv, n, &o); err != nil {
 			return err
 		}
 	}
@@ -165,7 +165,7 @@ func (t *txn) recordReaped(op *fs.Ack, inv *fs.Invocation, reason string) error 
 
 	o := t.outcomeOfCall(op, inv, n, reason)
 	if mayReturn && reason == "" {
-		err = t.recordOnce(inv, n, &o)
+		err = t.recordOnce(op, inv, n, &o)
 	}
 	if mayReturn && err == nil {
 		err = t.queue.record(inv.Trigger, n, "", o)

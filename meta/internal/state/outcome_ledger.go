@@ -39,6 +39,8 @@ type ledger struct {
 	// hasOnce says that a record may spare a file its call (outcome_once.go). The other functions
 	// need no look at the records of their files.
 	hasOnce bool
+	// remakes has, in brief, the version of the last call that added up, if that had fs.Ack.Remakes.
+	remakes string
 	habit   habit
 	// undecided counts the notes of lost versions that wait for the habit (outcome_lost.go).
 	undecided uint64
@@ -106,7 +108,7 @@ func (s *stats) append(b []byte) []byte {
 		return b
 	}
 
-	return fs.AppendRecord(b, func(b []byte) []byte {
+	b = fs.AppendRecord(b, func(b []byte) []byte {
 		b = fs.AppendBool(fs.AppendBytes(fs.AppendBool(b, s.hasOnce), s.habit.version), s.habit.consumes)
 		b = fs.AppendUint(b, s.undecided)
 		for i := 0; i < len(s.fedBy) && s.fedBy[i] != 0; i++ {
@@ -114,6 +116,10 @@ func (s *stats) append(b []byte) []byte {
 		}
 		return b
 	})
+	if s.remakes != "" {
+		b = fs.AppendBytes(b, s.remakes)
+	}
+	return b
 }
 
 func (s *stats) decode(d *fs.Decoder) {
@@ -149,6 +155,7 @@ func (s *stats) decode(d *fs.Decoder) {
 		s.fedBy[i] = pathHash(r.Uint())
 	}
 	join(d, &r)
+	s.remakes = d.String()
 }
 
 // noteAside puts a directory first among those with rejected files.
@@ -223,6 +230,11 @@ func (q *txQueue) renewLedger(old, tr *fs.Trigger) error {
 	s, err := q.ledgerFor(tr.Name)
 	if err != nil || s == nil {
 		return err
+	}
+	if isFirst {
+		if err := q.resumeLedger(s, tr); err != nil {
+			return err
+		}
 	}
 	if isAnothers {
 		if err := q.dropSent(s.id); err != nil {
@@ -309,8 +321,15 @@ func (q *txQueue) handOverLedger(from, to *fs.Trigger) error {
 	return nil
 }
 
-// liveLedgers returns the IDs of the ledgers that functions have.
+// liveLedgers returns the IDs of the ledgers that functions have, or may get back.
 func (q *txQueue) liveLedgers() (ids []ledgerID, err error) {
+	var removed removedLedgers
+	if _, err := load(q.v, NoteKey(removedNote), removed.decode); err != nil {
+		return nil, err
+	}
+	for _, r := range removed {
+		ids = append(ids, r.id)
+	}
 	for _, s := range q.stats.list {
 		ids = append(ids, s.id)
 	}

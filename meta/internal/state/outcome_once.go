@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
@@ -50,6 +51,11 @@ func (l outcomes) markAddsUp(id ledgerID) {
 			l[i].marks |= markAddsUp
 		}
 	}
+}
+
+// mayRemake implements fs.Repetition.Remakes.
+func (s *stats) mayRemake(w *subscriber) bool {
+	return s.remakes != "" && s.remakes == briefVersion(w.version) && !w.once
 }
 
 // An arrival is what the rule needs to know of an event that is queued, or about to be.
@@ -107,7 +113,7 @@ func (ev *txEvents) skipHandled(w *subscriber, e *event) (handled bool, err erro
 		return false, nil
 	}
 	s, err := ev.queue.stat(w.name)
-	if err != nil || s == nil || !(s.hasOnce || w.once) {
+	if err != nil || s == nil || !(s.hasOnce || w.once) || s.mayRemake(w) {
 		return false, err
 	}
 
@@ -216,7 +222,9 @@ func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID, addsUp bool) 
 	if addsUp {
 		list.markAddsUp(s.id)
 	}
-	rep, err = new(subscriberOf(&tr)).repetition(r, s.id, &inv, n, list)
+	w := subscriberOf(&tr)
+	rep, err = w.repetition(r, s.id, &inv, n, list)
+	rep.Remakes = rep.Call != 0 && s.mayRemake(&w)
 	return rep, wrapErr("repetition", trigger, err)
 }
 
@@ -245,7 +253,7 @@ func (w *subscriber) repetitionOfOther(r kv.Reader, id ledgerID, inv *fs.Invocat
 }
 
 // refuseRepetition applies the rule to a call that is about to commit, before its changes.
-func (t *txn) refuseRepetition(inv *fs.Invocation) error {
+func (t *txn) refuseRepetition(ack *fs.Ack, inv *fs.Invocation) error {
 	w := t.m.triggers.named(inv.Trigger)
 	if w == nil || !mayBeRepetition(inv) {
 		return nil
@@ -264,14 +272,15 @@ func (t *txn) refuseRepetition(inv *fs.Invocation) error {
 	}
 
 	rep, err := w.repetition(t.v, s.id, inv, n, list)
-	if err == nil && rep != (fs.Repetition{}) {
+	isRemake := rep.Call != 0 && s.mayRemake(w) && !ack.AddsUp && !ack.Again
+	if err == nil && rep != (fs.Repetition{}) && !isRemake {
 		return fs.Errorf("", fs.KindConflict, inv.Event.Path, "another call has handled the file since invocation %d began", inv.ID)
 	}
 	return err
 }
 
 // recordOnce completes the record o of a call that has accepted its file, which is now n.
-func (t *txn) recordOnce(inv *fs.Invocation, n *inode, o *outcome) error {
+func (t *txn) recordOnce(ack *fs.Ack, inv *fs.Invocation, n *inode, o *outcome) error {
 	w := t.m.triggers.named(inv.Trigger)
 	s, err := t.queue.ledgerFor(inv.Trigger)
 	if err != nil || s == nil || w == nil {
@@ -279,6 +288,11 @@ func (t *txn) recordOnce(inv *fs.Invocation, n *inode, o *outcome) error {
 	}
 
 	addsUp := inv.AddedUp
+	if ack.Remakes {
+		s.remakes = briefVersion(cmp.Or(ack.Version, w.version))
+	} else if addsUp {
+		s.remakes = ""
+	}
 	if !addsUp && s.hasOnce { // a further run that finds nothing to do takes no effect back
 		list, err := getOutcomes(t.v, n.Ino)
 		if err != nil {

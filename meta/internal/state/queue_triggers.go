@@ -234,7 +234,7 @@ func (q *txQueue) dropTrigger(op *fs.DropTrigger) error {
 	}
 	if s != nil {
 		s.gone = true
-		if err := q.dropSent(s.id); err != nil {
+		if err := orElse(q.dropSent(s.id), q.retireLedger(s, tr)); err != nil {
 			return err
 		}
 	}

@@ -185,7 +185,7 @@ func (j *Judge) judgeHandled(ctx context.Context, v *Verdict) error {
 	switch {
 	case err != nil:
 		return err
-	case rep.Call != 0:
+	case rep.Call != 0 && !rep.Remakes:
 		v.set(DropEvent, rep.Text())
 		v.Skip, v.Overtaken = fs.SkipHandled, true // a handled file may have replaced the event's own
 	case rep.Used != "":

@@ -2,9 +2,11 @@ package host
 
 import (
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/command/overlay"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -15,47 +17,115 @@ type Effect uint8
 
 // The effects. A converter may compare with its earlier result, and a table may be named after the
 // files that go into it, so only a second call for the same result tells these two apart.
+//
+// Nothing tells a converter's log from a ledger that also writes receipts. Both are served if a
+// second call makes its results, and its appends are left out.
 const (
 	Repeats     Effect = iota // it would make the same changes again
 	LooksForOwn               // the call has missed a result with its file's name, and has made one
-	RewritesOwn               // the call has read and rewritten such a result
-	AddsUp                    // the call has appended, or has read and rewritten another file
+	MayAddUp                  // it has read and rewritten such a result, or named one by a listing
+	AlsoAppends               // it has converted its file, and appended to files that it has not read
+	AddsUp                    // it has only appended, or has read and changed another file
 )
 
 // Effect returns the effect of a call that has ended. A log in the function's own state does not
-// count, and neither do the settings and caches of its programs. A file that the call also reads is
-// a table, unless its name says that it is a log. Elsewhere, only that name makes a log, and only
-// beside a result of the call's file: without one, the lines are what the function is for.
+// count, and neither do the settings and caches of its programs.
 func (h *Host) Effect() (effect Effect) {
+	var has [AddsUp + 1]bool
+	hasConverted := slices.ContainsFunc(h.outputs.list, h.isConversion)
 	for _, out := range h.outputs.list {
-		if out.exists() && !slices.ContainsFunc(out.paths, h.isProgramCache) {
-			effect = max(effect, h.effectOn(out))
-		}
+		own := h.effectOn(out, hasConverted)
+		effect, has[own] = max(effect, own), true
+	}
+	if has[MayAddUp] && has[AlsoAppends] {
+		return AddsUp
 	}
 	return effect
 }
 
-func (h *Host) effectOn(out *output) Effect {
-	wasRead := h.hasReadEarlier(out)
+// logPath matches the end of a path such as run.log, log.txt or logs/today.
+var logPath = regexp.MustCompile(`(?i)(/logs?/[^/]*|[^a-z]log(s|file)?([^a-z/][^/]*)?)$`)
+
+func (h *Host) effectOn(out *output, hasConverted bool) Effect {
+	if !out.exists() || slices.ContainsFunc(out.paths, h.isProgramCache) {
+		return Repeats
+	}
+	wasRead, isOwn := h.hasReadEarlier(out), slices.ContainsFunc(out.paths, h.isOwnResult)
+	inState := slices.ContainsFunc(out.paths, h.inState)
+
 	if out.isLog || !out.isFresh {
-		isNamedLog := strings.EqualFold(path.Ext(out.name()), ".log")
-		isStateLog := (isNamedLog || !wasRead && !out.isReadBack) && slices.ContainsFunc(out.paths, h.inState)
-		if isStateLog || isNamedLog && h.hasConverted() {
+		switch {
+		case inState && logPath.MatchString(out.name()), out.isFresh && !out.hasData:
 			return Repeats
+		case !hasConverted || wasRead || out.isReadBack || h.Appends(out.name()):
+			return AddsUp
+		case out.isNew && isOwn:
+			return LooksForOwn
 		}
-		return AddsUp
+		return AlsoAppends
 	}
 
 	wasMissing := slices.ContainsFunc(out.paths, func(name string) bool { return h.inputs.missing[name] })
 	switch {
-	case !wasRead && !wasMissing:
-		return Repeats
-	case !slices.ContainsFunc(out.paths, h.isOwnResult):
+	case (wasRead || wasMissing) && !isOwn:
 		return AddsUp
 	case wasRead:
-		return RewritesOwn
+		return MayAddUp
+	case wasMissing:
+		return LooksForOwn
+	case !hasConverted && !inState && h.mayHaveNumbered(out):
+		return MayAddUp
 	}
-	return LooksForOwn
+	return Repeats
+}
+
+// mayHaveNumbered reports whether the call has listed a folder, and has added a name to that.
+func (h *Host) mayHaveNumbered(out *output) bool {
+	return out.isNew && slices.ContainsFunc(out.paths, func(name string) bool {
+		return h.outputs.earlier[name] == 0 && h.inputs.listed[path.Dir(name)]
+	})
+}
+
+// LeaveOutAppends takes back the appends of a call with the effect AlsoAppends. It must precede
+// Fold.
+func (h *Host) LeaveOutAppends() error {
+	for _, out := range h.outputs.list {
+		if h.effectOn(out, true) != AlsoAppends {
+			continue
+		}
+
+		out.isChanged = false
+		if !out.isNew {
+			put(&h.outputs.leftOut, out.ino, true)
+			continue
+		}
+		for _, name := range slices.Clone(out.paths) {
+			if err := h.Remove(name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// withoutLeftOut returns the operations that LeaveOutAppends has spared, and the stripes of the
+// others.
+func (o *outputs) withoutLeftOut(ops []fs.Op) (kept []fs.Op, unused []fs.Stripe) {
+	kept = slices.DeleteFunc(slices.Clone(ops), func(op fs.Op) bool {
+		switch op := op.(type) {
+		case *fs.Commit:
+			if o.leftOut[op.Ino] {
+				unused = append(unused, op.Stripes...)
+			}
+			return o.leftOut[op.Ino]
+		case *fs.SetAttr:
+			return o.leftOut[op.Ino]
+		case *fs.Clone:
+			return o.leftOut[op.Dst]
+		}
+		return false
+	})
+	return kept, unused
 }
 
 // isOwnResult reports whether a path is named after one of the call's files.
@@ -63,26 +133,16 @@ func (h *Host) isOwnResult(name string) bool {
 	return !h.isEventFile(name) && len(h.namesakes(name, nil)) > 0
 }
 
-// hasConverted reports whether the call has written a result anew that is named after its file.
-func (h *Host) hasConverted() bool {
-	return slices.ContainsFunc(h.outputs.list, func(out *output) bool {
-		isResult := out.exists() && out.isFresh && !out.isLog && !slices.ContainsFunc(out.paths, h.inState)
-		return isResult && slices.ContainsFunc(out.paths, h.isOwnResult)
-	})
+// isConversion reports whether an output is written anew, and is named after the call's file.
+func (h *Host) isConversion(out *output) bool {
+	isResult := out.exists() && out.isFresh && !out.isLog && !slices.ContainsFunc(out.paths, h.inState)
+	return isResult && slices.ContainsFunc(out.paths, h.isOwnResult)
 }
 
 // hasReadEarlier reports whether the call has read what an output replaces.
 func (h *Host) hasReadEarlier(out *output) bool {
 	return h.inputs.inodes[out.ino] || slices.ContainsFunc(out.paths, func(name string) bool {
 		return h.inputs.inodes[h.outputs.earlier[name]]
-	})
-}
-
-// keepsTableInState reports whether the call has read and changed a file of its state.
-func (h *Host) keepsTableInState() bool {
-	return slices.ContainsFunc(h.outputs.list, func(out *output) bool {
-		isState := slices.ContainsFunc(out.paths, h.inState) && !slices.ContainsFunc(out.paths, h.isProgramCache)
-		return isState && out.exists() && h.hasReadEarlier(out)
 	})
 }
 

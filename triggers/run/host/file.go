@@ -48,7 +48,7 @@ func (f *File) noteOwnRead() error {
 func (f *File) noteContent() {
 	f.noteWrite()
 	if f.out != nil {
-		f.out.isChanged = true
+		f.out.isChanged, f.out.hasData = true, true
 	}
 }
 

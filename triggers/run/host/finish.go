@@ -36,7 +36,7 @@ func (h *Host) Declare(spec *script.Spec) { h.function = spec }
 func (h *Host) publishes(name string) bool { return h.function != nil && h.function.Publishes(name) }
 
 // finish applies the rules for results to a call that has succeeded. Errors: *UnsafeError.
-func (h *Host) finish() (err error) {
+func (h *Host) finish() error {
 	if err := h.checkMoves(); err != nil {
 		return err
 	}
@@ -51,8 +51,7 @@ func (h *Host) finish() (err error) {
 	if err := h.verifyInputDirs(); err != nil {
 		return err
 	}
-	h.outputs.mayExportState = h.keepsTableInState()
-	if h.outputs.tableSources, err = h.sourcesOfTables(); err != nil {
+	if err := h.readSourcesOfState(); err != nil {
 		return err
 	}
 	for _, out := range outputs {
@@ -84,13 +83,10 @@ func (h *Host) limitsOf(out *output) (limits []*result.Limit, bystander string, 
 			bystander = cmp.Or(bystander, p.closed.bystander)
 		}
 	}
-	if tables := &h.outputs.tableSources; h.isExport(out) {
-		origins, bystander = slices.Concat(origins, tables.origins), cmp.Or(bystander, tables.bystander)
-	}
-	former, err := h.formerReaders(out)
-	origins = slices.Concat(origins, former)
-	if err != nil || len(origins) == 0 {
-		return nil, "", err
+	earlier := h.sourcesFromState(out)
+	origins, bystander = slices.Concat(origins, earlier.origins), cmp.Or(bystander, earlier.bystander)
+	if len(origins) == 0 {
+		return nil, "", nil
 	}
 
 	names := 0
@@ -114,30 +110,6 @@ func (h *Host) limitsOf(out *output) (limits []*result.Limit, bystander string, 
 		limits = append(limits, h.deriver().Limit(chainsOf(origins, 0, nil), nil))
 	}
 	return limits, bystander, nil
-}
-
-// formerReaders returns the files that an output replaces, if the call keeps a table in its state.
-// Even a result that is named after the call's file may then have the rows of earlier calls.
-func (h *Host) formerReaders(out *output) (origins []origin, err error) {
-	for _, name := range out.paths {
-		ino := h.outputs.earlier[name]
-		if !h.outputs.mayExportState || ino == 0 || h.inState(name) {
-			continue
-		}
-
-		// Outside the transaction, the inode is as it was. If it is gone, the call conflicts.
-		var file result.Inode
-		if file.Attr, err = h.meta.GetAttr(h.ctx, ino); err == nil {
-			file.ACL, err = acl.Read(h.ctx, h.meta, &file.Attr, acl.Access)
-		}
-		if err != nil && fs.KindOf(err) != fs.KindNotFound {
-			return nil, err
-		}
-		if err == nil && !file.AdmitsAll() {
-			origins = append(origins, origin{file: file})
-		}
-	}
-	return origins, nil
 }
 
 // confine closes an output to the users who cannot read its inputs.

@@ -106,10 +106,11 @@ func (h *Host) Fold(ctx context.Context) (*fs.Tx, error) {
 		return nil, err
 	}
 	ops, unused := fold.Ops(tx)
-	h.deleteStripes(ctx, unused)
+	ops, leftOut := h.outputs.withoutLeftOut(ops)
+	h.deleteStripes(ctx, append(unused, leftOut...))
 
 	folded := *tx
-	folded.Ops = slices.Clone(ops)
+	folded.Ops = ops
 	h.outputs.silenceReplaced(folded.Ops)
 	if err := h.batch.finish(h.ctx, folded.Ops); err != nil {
 		return nil, err

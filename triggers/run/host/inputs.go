@@ -18,9 +18,10 @@ import (
 // their content comes from the function or from other inputs.
 type inputs struct {
 	inodes  map[fs.Ino]bool
-	paths   map[string]bool   // by which it has read them
-	missing map[string]bool   // the paths at which it has found no file to read
-	tables  map[string]fs.Ino // see noteTable
+	paths   map[string]bool  // by which it has read them
+	missing map[string]bool  // the paths at which it has found no file to read
+	listed  map[string]bool  // the paths of the directories that it has listed
+	tables  map[string]table // see noteTable
 	closed  closedFiles
 	// unverified has the directories of inputs whose permissions may have come from the cache, each
 	// with the programs that have read there.
@@ -151,7 +152,8 @@ func (f *File) noteRead() error {
 	}
 
 	if h.inState(f.name) {
-		h.noteTable(f.name, new(f.trail.End()))
+		a := f.trail.End()
+		h.noteTable(f.name, &a, a.HasXattr && f.isCounter(a.Size))
 	} else if err := f.noteReaders(out); err != nil {
 		return err
 	}

@@ -21,12 +21,12 @@ type outputs struct {
 	// rewritten has the paths at which the call has discarded an output of its own without reading
 	// it, each with the sources of that output.
 	rewritten map[string][]string
-	moves     []move   // of the files that keep their content
-	replaced  []fs.Ino // by finish, with copies
-	// These two are set by finish; see formerReaders and isExport.
-	mayExportState bool
-	tableSources   closedFiles
-	remark         string // see Remark
+	moves     []move          // of the files that keep their content
+	replaced  []fs.Ino        // by finish, with copies
+	leftOut   map[fs.Ino]bool // see LeaveOutAppends
+	// finish sets these two; see sourcesFromState.
+	tableSources, stateSources closedFiles
+	remark                     string // see Remark
 }
 
 // A move is the rename of a regular file.
@@ -44,6 +44,7 @@ type output struct {
 	isNew      bool // the call has created it
 	isFresh    bool // it has no content from before the call
 	isChanged  bool
+	hasData    bool // the call has written into it
 	isLog      bool // the call has created it in order to append to it
 	isReadBack bool // the call has read what it has written
 	hadXattr   bool // it may have narrowedXattr or sourcesXattr

@@ -73,6 +73,7 @@ func (h *Host) ReadDir(name, after string, limit int) ([]wake.Attr, error) {
 	if !dir.IsDir() {
 		return nil, wake.ErrNotDir
 	}
+	put(&h.inputs.listed, name, true)
 	entries, err := h.listWhole(dir.Ino, after, limit)
 	if err != nil {
 		return nil, toScript(err)

@@ -10,10 +10,11 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/result"
 )
 
-// The state is no source, or a counter there would close each result to all other senders. But a
-// table in the state has the rows of earlier calls, and an export would publish them. So a file of
-// the state remembers the closed files that have gone into it, and these limit the readers of an
-// export: an output that is named after none of the call's files.
+// The permissions of the state itself limit no result. But a file there may have the text of
+// earlier inputs, as a table or a copy of the previous delivery has. So such a file remembers the
+// closed files that have gone into it, and these limit the results of each call that reads it. A
+// counter does not close the results that are named after the call's files, or one private file
+// would close them to all later senders.
 
 // sourcesXattr has the origins that have gone into a file of the state.
 const sourcesXattr = "user.wakefs.sources"
@@ -22,11 +23,30 @@ const sourcesXattr = "user.wakefs.sources"
 // the function's user.
 const maxSourcesXattr = 16 << 10
 
+// A table is a file of the state that may have sourcesXattr.
+type table struct {
+	ino       fs.Ino
+	isCounter bool
+}
+
 // noteTable records that the call has read a file of its state, or has moved one out of it.
-func (h *Host) noteTable(name string, a *fs.Attr) {
-	if a.HasXattr && !h.isProgramCache(name) {
-		put(&h.inputs.tables, name, a.Ino)
+func (h *Host) noteTable(name string, a *fs.Attr, isCounter bool) {
+	if _, known := h.inputs.tables[name]; a.HasXattr && !h.isProgramCache(name) && !(known && isCounter) {
+		put(&h.inputs.tables, name, table{a.Ino, isCounter})
 	}
+}
+
+// maxCounter is the size of the longest counter, in bytes.
+const maxCounter = 24
+
+// isCounter reports whether a file of some size has only a whole number.
+func (f *File) isCounter(size int64) bool {
+	if size > maxCounter {
+		return false
+	}
+	text := make([]byte, maxCounter)
+	n, err := f.f.ReadAt(f.h.ctx, text, 0)
+	return err == nil && len(bytes.Trim(bytes.TrimSpace(text[:n]), "0123456789")) == 0
 }
 
 // addMovedTables adds the tables that the call has moved out of its state, as exports.
@@ -40,7 +60,7 @@ func (h *Host) addMovedTables(outputs []*output) []*output {
 			continue
 		}
 
-		h.noteTable(m.from, &a)
+		h.noteTable(m.from, &a, false)
 		if !slices.Contains(outputs, h.outputs.byIno[a.Ino]) {
 			outputs = append(outputs, &output{ino: a.Ino, paths: []string{m.to}, links: int(a.Nlink), hadXattr: true})
 		}
@@ -48,19 +68,23 @@ func (h *Host) addMovedTables(outputs []*output) []*output {
 	return outputs
 }
 
-// sourcesOfTables returns the closed files that have gone into the tables of the call.
-func (h *Host) sourcesOfTables() (closed closedFiles, err error) {
+// readSourcesOfState finds the closed files that have gone into the state that the call has read.
+func (h *Host) readSourcesOfState() error {
 	for _, name := range slices.Sorted(maps.Keys(h.inputs.tables)) {
 		// Outside the transaction, the inode is as it was. If it changes, the call conflicts.
-		value, err := h.storedSources(h.meta, h.inputs.tables[name])
+		t := h.inputs.tables[name]
+		value, err := h.storedSources(h.meta, t.ino)
 		if err != nil {
-			return closed, err
+			return err
 		}
 		for _, o := range h.decodeOrigins(value) {
-			closed.add(o, name, false)
+			h.outputs.stateSources.add(o, name, false)
+			if !t.isCounter {
+				h.outputs.tableSources.add(o, name, false)
+			}
 		}
 	}
-	return closed, nil
+	return nil
 }
 
 func (h *Host) storedSources(from acl.Source, ino fs.Ino) ([]byte, error) {
@@ -71,15 +95,19 @@ func (h *Host) storedSources(from acl.Source, ino fs.Ino) ([]byte, error) {
 	return value, err
 }
 
-// isExport reports whether the sources of the call's tables limit the readers of an output. They do
-// not if the function itself has named other sources.
-func (h *Host) isExport(out *output) bool {
-	if len(h.outputs.tableSources.origins) == 0 || out.isNamed && len(out.programs) == 0 {
-		return false
+// sourcesFromState returns the earlier inputs that limit the readers of an output. There are none if
+// the function itself has named other sources.
+func (h *Host) sourcesFromState(out *output) closedFiles {
+	isResult := func(name string) bool { return !h.inState(name) }
+	isExport := func(name string) bool { return isResult(name) && !h.isEventFile(name) && !h.isOwnResult(name) }
+	switch {
+	case len(h.outputs.stateSources.origins) == 0 || out.isNamed && len(out.programs) == 0:
+	case slices.ContainsFunc(out.paths, isExport):
+		return h.outputs.stateSources
+	case slices.ContainsFunc(out.paths, isResult):
+		return h.outputs.tableSources
 	}
-	return slices.ContainsFunc(out.paths, func(name string) bool {
-		return !h.inState(name) && !h.isEventFile(name) && len(h.namesakes(name, nil)) == 0
-	})
+	return closedFiles{}
 }
 
 // recordSources sets sourcesXattr if an output is in the state.
@@ -98,7 +126,7 @@ func (h *Host) recordSources(out *output) (err error) {
 	if !out.isFresh {
 		kept = h.decodeOrigins(stored)
 	}
-	all := slices.Concat(kept, h.outputs.tableSources.origins, h.inputs.closed.origins)
+	all := slices.Concat(kept, h.outputs.stateSources.origins, h.inputs.closed.origins)
 
 	op := &fs.SetXattr{Ino: out.ino, Name: sourcesXattr, Value: encodeOrigins(all)}
 	switch {
