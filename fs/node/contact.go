@@ -24,7 +24,7 @@ type contact struct {
 	named string          // the address or socket in the command
 	local bool            // named is the socket of a node on this machine
 	node  string          // the ID of that node
-	id    *trust.Identity // nil if the named node needs no credentials
+	id    *trust.Identity // nil if local is set
 	dial  wire.Dialer
 	addrs []string // named, and the other nodes as last known
 }
@@ -46,13 +46,7 @@ func (cfg *AttachConfig) contact(ctx context.Context) (*contact, error) {
 		cfg.State = stateDir()
 	}
 	if cfg.Token == "" {
-		if wire.IsLoopback(cfg.Addr) && !trust.Remembers(cfg.State, cfg.Addr) {
-			return c, nil
-		}
 		id, err := trust.Known(ctx, cfg.State, cfg.Addr)
-		if wire.IsLoopback(cfg.Addr) && fs.KindOf(err) == fs.KindPermission {
-			return c, nil // another file system has the address now
-		}
 		return c.with(id), err
 	}
 	id, err := trust.Join(ctx, cfg.State, cfg.Addr, cfg.Token, wire.HostName())

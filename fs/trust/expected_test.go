@@ -7,7 +7,7 @@ import (
 
 // TestExpected checks that a node notices the nodes of another file system, and only those.
 func TestExpected(t *testing.T) {
-	empty, peer := startNode(t, t.TempDir(), false), startNode(t, t.TempDir(), false)
+	empty, peer := startNode(t, t.TempDir()), startNode(t, t.TempDir())
 	if err := errors.Join(empty.IssueCertificate("new"), peer.IssueCertificate("old")); err != nil {
 		t.Fatal(err)
 	}

@@ -96,5 +96,5 @@ func (p *peer) Scope() (scope *fs.Scope, confined bool) {
 	if m.Folder == 0 {
 		return nil, true
 	}
-	return &fs.Scope{Member: id, Folder: m.Folder, User: m.User}, true
+	return &fs.Scope{Member: id, Folder: m.Folder, User: p.a.list.rightsOf(&m).Cred}, true
 }

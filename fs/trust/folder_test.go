@@ -13,7 +13,7 @@ import (
 // An earlier release drops the folder when it rewrites a record. The machine must not become an
 // ordinary mount by that.
 func TestFolderTokenNeverBecomesOrdinary(t *testing.T) {
-	n := startNode(t, t.TempDir(), false)
+	n := startNode(t, t.TempDir())
 	text, token, err := n.TokenForFolder(t.Context(), time.Hour, Terms{Reusable: true, Folder: "/lab"}, 2, fs.Cred{UID: 7})
 	if err != nil {
 		t.Fatal(err)
@@ -45,9 +45,9 @@ func TestFolderTokenNeverBecomesOrdinary(t *testing.T) {
 }
 
 func TestTokenOfASuspendedUser(t *testing.T) {
-	n := startNode(t, t.TempDir(), false)
-	var suspended []uint32
-	n.FollowSuspensions(func(context.Context) ([]uint32, error) { return suspended, nil })
+	n := startNode(t, t.TempDir())
+	var suspended map[uint32]Account
+	n.FollowAccounts(func(context.Context) (map[uint32]Account, error) { return suspended, nil })
 	text, _, err := n.TokenForFolder(t.Context(), time.Hour, Terms{Reusable: true, Folder: "/lab"}, 2, fs.Cred{UID: 7})
 	if err != nil {
 		t.Fatal(err)
@@ -59,7 +59,7 @@ func TestTokenOfASuspendedUser(t *testing.T) {
 
 	for _, uid := range []uint32{7, 8} {
 		n.list.refreshMu.Lock()
-		suspended = []uint32{uid}
+		suspended = map[uint32]Account{uid: {Suspended: true}}
 		n.list.refreshMu.Unlock()
 		_, joined := Join(t.Context(), t.TempDir(), n.addr, text, "next") // it refreshes the list
 		for _, err := range []error{joined, use(t, id.Dial, n.addr)} {

@@ -15,7 +15,7 @@ func TestEarlierReleaseCannotJoinNewFormat(t *testing.T) {
 	if knownFormat != meta.NewestFormat {
 		t.Errorf("a joining node names format %d, but knows %d", knownFormat, meta.NewestFormat)
 	}
-	n := startNode(t, t.TempDir(), false)
+	n := startNode(t, t.TempDir())
 	token, _, err := n.Token(t.Context(), fs.NodeMember, time.Hour)
 	if err != nil {
 		t.Fatal(err)
@@ -34,7 +34,7 @@ func TestEarlierReleaseCannotJoinNewFormat(t *testing.T) {
 }
 
 func TestEarlierMountIsNotAdmitted(t *testing.T) {
-	n := startNode(t, t.TempDir(), false)
+	n := startNode(t, t.TempDir())
 	token, _, err := n.Token(t.Context(), fs.MountMember, time.Hour)
 	if err != nil {
 		t.Fatal(err)

@@ -1,7 +1,6 @@
 package trust
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -29,18 +28,14 @@ func (a *Authority) config() *tls.Config {
 	}
 }
 
-// Listener wraps l so that its peers are authenticated by TLS. If plain is set, a peer that does
-// not use TLS gets the rights of the node's user, so set it only for addresses that no other
-// machine can reach.
-func (a *Authority) Listener(l net.Listener, plain bool) net.Listener {
-	return &listener{l, a, a.config(), plain}
-}
+// Listener wraps l so that its peers are authenticated by TLS. A loopback address is no exception,
+// because every user of the machine can reach that.
+func (a *Authority) Listener(l net.Listener) net.Listener { return &listener{l, a, a.config()} }
 
 type listener struct {
 	net.Listener
-	a     *Authority
-	conf  *tls.Config
-	plain bool
+	a    *Authority
+	conf *tls.Config
 }
 
 // Accept implements net.Listener. It does not wait for the peer to send anything.
@@ -49,55 +44,17 @@ func (l *listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	nc = wire.RawIO(nc)
-	begin := &peeked{Conn: nc, r: bufio.NewReaderSize(nc, 16)}
-	return &peer{Conn: begin, begin: begin, a: l.a, conf: l.conf, plain: l.plain}, nil
-}
-
-// peeked is a connection whose first byte can be inspected before it is read.
-type peeked struct {
-	net.Conn
-	r *bufio.Reader
-}
-
-func (p *peeked) Read(b []byte) (int, error) {
-	if p.r.Buffered() > 0 {
-		return p.r.Read(b)
-	}
-	return p.Conn.Read(b)
+	secure := tls.Server(wire.Batched(wire.RawIO(nc)), l.conf)
+	return &peer{Conn: secure, secure: secure, a: l.a}, nil
 }
 
 // peer is an accepted connection, which is authenticated on its first read. It implements
 // wire.Peer.
 type peer struct {
-	net.Conn // begin, or TLS over it once the handshake has started
-	begin    *peeked
-	a        *Authority
-	conf     *tls.Config
-	plain    bool
-
-	begun  bool                             // set by the first read, which precedes all writes
-	secure *tls.Conn                        // nil without TLS
+	net.Conn
+	secure *tls.Conn // the same
+	a      *Authority
 	cert   atomic.Pointer[x509.Certificate] // the peer's certificate, once known
-}
-
-// tlsRecord is the first byte of a TLS handshake. The wire preamble starts with a letter.
-const tlsRecord = 0x16
-
-// Read implements net.Conn.
-func (p *peer) Read(b []byte) (int, error) {
-	if !p.begun {
-		first, err := p.begin.r.Peek(1)
-		if err != nil {
-			return 0, err
-		}
-		if first[0] == tlsRecord || !p.plain {
-			p.secure = tls.Server(wire.Batched(p.begin), p.conf)
-			p.Conn = p.secure
-		}
-		p.begun = true
-	}
-	return p.Conn.Read(b)
 }
 
 // NetConn returns the connection that p reads from and writes to.
@@ -105,12 +62,6 @@ func (p *peer) NetConn() net.Conn { return p.Conn }
 
 // Role implements wire.Peer.
 func (p *peer) Role() wire.Role {
-	if p.secure == nil {
-		if p.plain && p.begun {
-			return wire.Owner
-		}
-		return wire.Stranger
-	}
 	cert := p.cert.Load()
 	if cert == nil {
 		certs := p.secure.ConnectionState().PeerCertificates // verified in the handshake

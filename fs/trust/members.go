@@ -72,8 +72,8 @@ type memberCache struct {
 	meta      fs.Meta   // nil until the metadata is available; guarded by refreshMu
 	refreshed time.Time // guarded by refreshMu
 
-	suspended     atomic.Pointer[[]uint32]                // user IDs; see users.go
-	readSuspended func(context.Context) ([]uint32, error) // may be nil; guarded by refreshMu
+	accounts     atomic.Pointer[map[uint32]Account]                // by user ID; see users.go
+	readAccounts func(context.Context) (map[uint32]Account, error) // may be nil; guarded by refreshMu
 }
 
 // Lookups of unknown members are rate-limited and time out, so that an unauthorized peer cannot
@@ -99,7 +99,7 @@ func (r *memberCache) refreshLocked(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := r.refreshSuspendedLocked(ctx, list); err != nil {
+	if err := r.refreshAccountsLocked(ctx, list); err != nil {
 		return err
 	}
 	byID := make(map[string]fs.Member, len(list))
@@ -379,8 +379,10 @@ func (a *Authority) List(ctx context.Context) ([]Member, error) {
 	list, err := a.registry().Members(ctx)
 	out := make([]Member, 0, len(list))
 	for i := 0; i < len(list) && err == nil; i++ {
+		rights := a.list.rightsOf(&list[i])
+		list[i].User, list[i].ReadOnly = rights.Cred, rights.ReadOnly
 		m := describe(&list[i])
-		m.Suspended = a.list.isSuspended(&list[i])
+		m.Suspended = rights.Suspended
 		m.Folder, err = a.folderOf(ctx, &list[i])
 		if list[i].Created != 0 { // the first node had no token
 			out = append(out, m)
@@ -455,7 +457,7 @@ func (a *Authority) admit(ctx context.Context, q Request) (Answer, error) {
 		return refuse("this token is for a mount, not for a node (which needs --role node)")
 	case m.Role == fs.NodeMember && len(q.Key) > 0:
 		return refuse("this token is for a node, not for a mount")
-	case a.list.isSuspended(&m):
+	case a.list.rightsOf(&m).Suspended:
 		return Answer{}, fs.Errorf("token", fs.KindPermission, "",
 			"this token's user is suspended; an administrator can run `wakefs user resume`")
 	case m.Role == fs.MountMember && !q.Folders:
@@ -516,14 +518,14 @@ func printable(s string) string {
 func (a *Authority) role(id string, of generation) wire.Role {
 	id, confined := strings.CutSuffix(id, folderMark)
 	m, ok, err := a.list.find(id)
-	switch {
+	switch rights := a.list.rightsOf(&m); {
 	case err != nil:
 		return wire.Unsure
 	case !ok || confined != (m.Folder != 0):
 		return wire.Revoked
-	case a.list.isSuspended(&m):
+	case rights.Suspended:
 		return wire.Suspended
-	case confined && m.ReadOnly:
+	case confined && rights.ReadOnly:
 		return wire.ReadOnlyFolderMount
 	case confined:
 		return wire.FolderMount

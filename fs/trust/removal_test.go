@@ -10,7 +10,7 @@ import (
 
 // TestOnlyRecordProvesRemoval tells a removed node from one that the member list has forgotten.
 func TestOnlyRecordProvesRemoval(t *testing.T) {
-	n := startNode(t, t.TempDir(), false)
+	n := startNode(t, t.TempDir())
 	join := func() *Authority {
 		token, _, err := n.Token(t.Context(), fs.NodeMember, time.Hour)
 		if err != nil {

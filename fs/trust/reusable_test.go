@@ -20,7 +20,7 @@ func (n *testNode) reusableToken(t *testing.T, life time.Duration) (text, id str
 }
 
 func TestReusableTokenExpires(t *testing.T) {
-	n := startNode(t, t.TempDir(), false)
+	n := startNode(t, t.TempDir())
 	brief, _ := n.reusableToken(t, time.Hour)
 	lasting, _ := n.reusableToken(t, 0)
 	id, err := Join(t.Context(), t.TempDir(), n.addr, brief, "early")
@@ -56,7 +56,7 @@ func (m interleaved) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.R
 }
 
 func TestNoMachineOutlivesItsToken(t *testing.T) {
-	n := startNode(t, t.TempDir(), false)
+	n := startNode(t, t.TempDir())
 	before := make(chan func(), 1)
 	if err := n.Use(t.Context(), interleaved{n.registry(), before}); err != nil {
 		t.Fatal(err)
@@ -88,7 +88,7 @@ func TestNoMachineOutlivesItsToken(t *testing.T) {
 }
 
 func TestReusableTokenAtTheLimit(t *testing.T) {
-	n := startNode(t, t.TempDir(), false)
+	n := startNode(t, t.TempDir())
 	token, id := n.reusableToken(t, 0)
 	tx := &fs.Tx{Time: 1}
 	for i := range maxMembers - 1 {

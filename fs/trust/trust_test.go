@@ -26,7 +26,7 @@ type testNode struct {
 	service *meta.Node
 }
 
-func startNode(t *testing.T, dir string, plain bool) *testNode {
+func startNode(t *testing.T, dir string) *testNode {
 	t.Helper()
 	service, err := meta.Memory(meta.Options{Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -37,10 +37,10 @@ func startNode(t *testing.T, dir string, plain bool) *testNode {
 			t.Error(err)
 		}
 	})
-	return startNodeOf(t, dir, plain, service)
+	return startNodeOf(t, dir, service)
 }
 
-func startNodeOf(t *testing.T, dir string, plain bool, service *meta.Node) *testNode {
+func startNodeOf(t *testing.T, dir string, service *meta.Node) *testNode {
 	t.Helper()
 	n := &testNode{service: service}
 	n.at.Store(time.Now().Unix())
@@ -71,7 +71,7 @@ func startNodeOf(t *testing.T, dir string, plain bool, service *meta.Node) *test
 	}
 	n.addr = l.Addr().String()
 	// returns ErrServerClosed after the cleanup below
-	go func() { _ = s.Serve(n.Listener(l, plain)) }()
+	go func() { _ = s.Serve(n.Listener(l)) }()
 	t.Cleanup(func() {
 		if err := s.Close(t.Context()); err != nil && t.Context().Err() == nil {
 			t.Error(err)
@@ -131,7 +131,7 @@ func use(t *testing.T, dial wire.Dialer, addr string) error {
 
 func TestTokens(t *testing.T) {
 	dir := t.TempDir()
-	n, other := startNode(t, dir, false), startNode(t, t.TempDir(), false)
+	n, other := startNode(t, dir), startNode(t, t.TempDir())
 	used, revoked, expired := n.token(t), n.token(t), n.token(t)
 	if _, err := Join(t.Context(), t.TempDir(), n.addr, used, "first"); err != nil {
 		t.Fatal(err)
@@ -205,7 +205,7 @@ func TestTokens(t *testing.T) {
 		})
 	}
 
-	again := startNodeOf(t, dir, false, n.service) // after a restart
+	again := startNodeOf(t, dir, n.service) // after a restart
 	if got, want := len(again.members(t)), len(n.members(t)); got != want || got == 0 {
 		t.Errorf("%d members after a restart, want %d", got, want)
 	}
@@ -214,7 +214,7 @@ func TestTokens(t *testing.T) {
 // TestRoles checks what each kind of peer may do. The node enforces every refusal; it does not rely
 // on the client.
 func TestRoles(t *testing.T) {
-	n, open := startNode(t, t.TempDir(), false), startNode(t, t.TempDir(), true)
+	n := startNode(t, t.TempDir())
 	id, err := Join(t.Context(), t.TempDir(), n.addr, n.token(t), "box")
 	if err != nil {
 		t.Fatal(err)
@@ -257,8 +257,7 @@ func TestRoles(t *testing.T) {
 		{"an unadmitted peer uses files", use(t, anonymous.Dial, n.addr), fs.KindPermission},
 		{"an unadmitted peer administers", ask(anonymous.Dial, n.addr), fs.KindPermission},
 		{"without TLS", use(t, plain, n.addr), fs.KindUnavailable},
-		{"without TLS, on this machine only", use(t, plain, open.addr), ok},
-		{"without TLS, on this machine only, administers", ask(plain, open.addr), ok},
+		{"without TLS, administers", ask(plain, n.addr), fs.KindUnavailable},
 	} {
 		if fs.KindOf(test.err) != test.want {
 			t.Errorf("%s: %v", test.name, test.err)
@@ -277,7 +276,7 @@ func TestRoles(t *testing.T) {
 // TestUnadmittedPeersAreLimited checks that peers that send too much, garbage or nothing do not
 // affect members.
 func TestUnadmittedPeersAreLimited(t *testing.T) {
-	n := startNode(t, t.TempDir(), false)
+	n := startNode(t, t.TempDir())
 	id, err := Join(t.Context(), t.TempDir(), n.addr, n.token(t), "box")
 	if err != nil {
 		t.Fatal(err)
@@ -306,7 +305,7 @@ func TestUnadmittedPeersAreLimited(t *testing.T) {
 // TestNodeJoin checks that a node that joins receives the authority, so that it can admit others
 // and existing members trust it.
 func TestNodeJoin(t *testing.T) {
-	first := startNode(t, t.TempDir(), false)
+	first := startNode(t, t.TempDir())
 	mount, err := Join(t.Context(), t.TempDir(), first.addr, first.token(t), "pc")
 	if err != nil {
 		t.Fatal(err)
@@ -331,7 +330,7 @@ func TestNodeJoin(t *testing.T) {
 	if err != nil || id != m.ID {
 		t.Fatalf("joined as %q, want %q: %v", id, m.ID, err)
 	}
-	second := startNodeOf(t, data.Dir(), false, first.service)
+	second := startNodeOf(t, data.Dir(), first.service)
 	late := first.token(t)
 	// it now knows the token, but will not know that it was used
 	if err := second.Refresh(t.Context()); err != nil {
@@ -375,7 +374,7 @@ func nothing() error { return nil }
 // other, the others learn that they are fenced, and a node that joins it later is trusted.
 func TestFencing(t *testing.T) {
 	const system = "0123456789abcdef"
-	first := startNode(t, t.TempDir(), false)
+	first := startNode(t, t.TempDir())
 	join := func(at *testNode, dir string) disk.FS {
 		t.Helper()
 		data, err := disk.OpenReal(dir)
@@ -396,7 +395,7 @@ func TestFencing(t *testing.T) {
 	if err := NewGeneration(join(first, alone)); err != nil {
 		t.Fatal(err)
 	}
-	second := startNodeOf(t, alone, false, first.service)
+	second := startNodeOf(t, alone, first.service)
 	if err := use(t, second.Identity().Dial, first.addr); fs.KindOf(err) != fs.KindUnavailable {
 		t.Errorf("connecting to a fenced node: %v", err)
 	}
@@ -426,7 +425,7 @@ func TestFencing(t *testing.T) {
 		err != nil {
 		t.Errorf("superseded by %q, %v", at, err)
 	}
-	third := startNodeOf(t, join(second, t.TempDir()).(*disk.Real).Dir(), false, first.service)
+	third := startNodeOf(t, join(second, t.TempDir()).(*disk.Real).Dir(), first.service)
 	if _, err := first.registry().Propose(t.Context(),
 		&fs.Tx{Ops: []fs.Op{&fs.PutMember{Member: fs.Member{ID: third.node, Role: fs.NodeMember, Joined: 1, Epoch: 1}}}},
 		fs.Committed); err != nil {
@@ -436,7 +435,7 @@ func TestFencing(t *testing.T) {
 		t.Errorf("a node that joined later: %v", err)
 	}
 
-	restored := startNode(t, t.TempDir(), false) // it has another authority
+	restored := startNode(t, t.TempDir()) // it has another authority
 	if at, _, err := Successor(t.Context(), first.dir, system, []string{restored.addr}); at != "" || err != nil {
 		t.Errorf("superseded by another file system: %q, %v", at, err)
 	}

@@ -7,32 +7,47 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// A token for one folder acts as a user, and shares the fate of that user's account. A suspension
-// is not stored with the token: each refresh of the member list also reads the accounts.
+// A token for one folder acts as a user, and has the present rights of that user's account. Each
+// refresh of the member list also reads the accounts. The groups in the token's record count only
+// for a user ID that has no account.
 
-// FollowSuspensions refuses the tokens of the user IDs that suspended returns. Call it before Use.
-func (a *Authority) FollowSuspensions(suspended func(context.Context) ([]uint32, error)) {
-	a.list.refreshMu.Lock()
-	defer a.list.refreshMu.Unlock()
-	a.list.readSuspended = suspended
+// An Account has the rights of a user.
+type Account struct {
+	Cred      fs.Cred
+	ReadOnly  bool
+	Suspended bool
 }
 
-// refreshSuspendedLocked reloads the suspended users, if any of the members has a user.
-func (r *memberCache) refreshSuspendedLocked(ctx context.Context, members []fs.Member) error {
+// FollowAccounts gives the tokens the rights that read returns for their user IDs. Call it before
+// Use.
+func (a *Authority) FollowAccounts(read func(context.Context) (map[uint32]Account, error)) {
+	a.list.refreshMu.Lock()
+	defer a.list.refreshMu.Unlock()
+	a.list.readAccounts = read
+}
+
+// refreshAccountsLocked reloads the accounts, if any of the members has a user.
+func (r *memberCache) refreshAccountsLocked(ctx context.Context, members []fs.Member) error {
 	hasUser := func(m fs.Member) bool { return m.Folder != 0 }
-	if r.readSuspended == nil || !slices.ContainsFunc(members, hasUser) {
+	if r.readAccounts == nil || !slices.ContainsFunc(members, hasUser) {
 		return nil
 	}
-	uids, err := r.readSuspended(ctx)
+	accounts, err := r.readAccounts(ctx)
 	if err != nil {
 		return err
 	}
-	r.suspended.Store(&uids)
+	r.accounts.Store(&accounts)
 	return nil
 }
 
-// isSuspended reports whether a member acts as a suspended user.
-func (r *memberCache) isSuspended(m *fs.Member) bool {
-	uids := r.suspended.Load()
-	return m.Folder != 0 && uids != nil && slices.Contains(*uids, m.User.UID)
+// rightsOf returns the present rights of a member.
+func (r *memberCache) rightsOf(m *fs.Member) Account {
+	rights := Account{Cred: m.User}
+	if accounts := r.accounts.Load(); m.Folder != 0 && accounts != nil {
+		if account, ok := (*accounts)[m.User.UID]; ok {
+			rights = account
+		}
+	}
+	rights.ReadOnly = rights.ReadOnly || m.ReadOnly
+	return rights
 }

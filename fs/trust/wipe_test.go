@@ -11,7 +11,7 @@ import (
 )
 
 func TestWipe(t *testing.T) {
-	n := startNode(t, t.TempDir(), false)
+	n := startNode(t, t.TempDir())
 	if err := errors.Join(n.write(), n.Wipe(), n.write()); err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func TestWipe(t *testing.T) {
 
 func TestOnlyOwnAuthorityVerifiesSuccessor(t *testing.T) {
 	const system = "system"
-	old, anonymous := startNode(t, t.TempDir(), false), startNode(t, t.TempDir(), false)
+	old, anonymous := startNode(t, t.TempDir()), startNode(t, t.TempDir())
 	if err := errors.Join(old.write(), anonymous.IssueCertificate(system)); err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func TestOnlyOwnAuthorityVerifiesSuccessor(t *testing.T) {
 	if err := errors.Join(err, disk.WriteFile(data, file, stored), NewGeneration(data), data.Close()); err != nil {
 		t.Fatal(err)
 	}
-	next := startNode(t, dir, false)
+	next := startNode(t, dir)
 	at, verified, err = Successor(t.Context(), old.dir, system, []string{anonymous.addr, next.addr})
 	if at != next.addr || !verified || err != nil {
 		t.Errorf("a later generation: %q, verified: %v, %v", at, verified, err)

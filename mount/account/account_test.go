@@ -193,9 +193,19 @@ func TestKeysFollowTheirUser(t *testing.T) {
 				t.Errorf("the keys are %s, want %s", got, want)
 			}
 		}
-		expect("1001 [1001 7] false;1001 [7 9] false;1002 [7] false;")
+		expect("1001 [1001 7] false;1001 [1001 7] false;1002 [7] false;")
 		must(one.Set(ctx, u, Settings{Role: Viewer, Groups: []string{"8"}}))
-		expect("1001 [1001 8] true;1001 [1001 9] false;1002 [7] false;")
+		expect("1001 [1001 8] true;1001 [1001 8] true;1002 [7] false;")
+		must(one.Set(ctx, u, Settings{Role: Administrator, Groups: []string{"lab"}}))
+		if err := one.RecordKey(ctx, u, other.ID); err != nil {
+			t.Fatal(err)
+		}
+		expect("1001 [1001 7] false;1001 [1001 7] false;1002 [7] false;")
+		must(one.Set(ctx, u, Settings{Role: Member}))
+		expect("1001 [1001 7] false;1001 [1001 7] false;") // she knows the secret of the other key
+		must(one.Set(ctx, u, Settings{Role: Administrator}))
+		expect("1001 [1001 7] false;1001 [1001 7] false;1002 [7] false;")
+		other = must(one.keys.Add(ctx, accesskey.Key{Name: "foreign", UID: 1002, GIDs: []uint32{7}, AllBuckets: true}))
 
 		var adding sync.WaitGroup
 		for i := range 5 { // each comes before the removal, or fails

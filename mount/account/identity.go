@@ -5,9 +5,10 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
-// removedNote lists the IDs of the removed users, whose functions outlive them.
+// removedNote lists the IDs of the removed users, whose functions must not run.
 const removedNote = "removed users"
 
 // Identity returns the groups that a user ID had at most a second ago, or nil if it has never had
@@ -50,4 +51,24 @@ func (e *edit) noteRemoval(u *User) error {
 		}
 		return nil
 	})
+}
+
+// Barred says why a user ID may not act, as of at most a second ago. It returns "" if it may.
+func (s *Store) Barred(ctx context.Context, uid uint32) (funcapi.Bar, error) {
+	d, err := s.Recent(ctx)
+	if err != nil {
+		return "", err
+	}
+	if u := d.WithUID(uid); u != nil {
+		if u.Suspended {
+			return funcapi.OwnerSuspended, nil
+		}
+		return "", nil
+	}
+
+	removed, err := s.removed.Recent(ctx)
+	if err != nil || !slices.Contains(*removed, uid) {
+		return "", err
+	}
+	return funcapi.OwnerRemoved, nil
 }

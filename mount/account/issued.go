@@ -4,13 +4,11 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"maps"
 	"net/url"
 	"slices"
 	"time"
 
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 )
 
@@ -33,33 +31,20 @@ func (i issuers) madeBy(u *User, id string) bool {
 	return known && uid == u.UID
 }
 
-func (s *Store) issuers(ctx context.Context) (i issuers, stored []byte, err error) {
-	stored, err = s.meta.Note(ctx, issuedNote)
-	if err != nil {
-		return nil, nil, err
-	}
-	i = issuers{}
-	if len(stored) == 0 {
-		return i, stored, nil
-	}
-	return i, stored, json.Unmarshal(stored, &i)
-}
+// inClear is the sealed.Sealer of issuedNote.
+type inClear struct{}
+
+func (inClear) Seal(_ string, b []byte) ([]byte, error)   { return b, nil }
+func (inClear) Unseal(_ string, b []byte) ([]byte, error) { return b, nil }
 
 // editIssuers adds a change of the note to the Tx.
 func (e *edit) editIssuers(f func(issuers) error) error {
-	i, old, err := e.s.issuers(e.ctx)
-	if err != nil {
-		return err
-	}
-	if err := f(i); err != nil {
-		return err
-	}
-	value, err := json.Marshal(i)
-	if err != nil {
-		return err
-	}
-	e.tx.Ops = append(e.tx.Ops, &fs.PutNote{Name: issuedNote, Old: old, Value: value})
-	return nil
+	return e.s.issued.Stage(e.ctx, e.tx, func(i *issuers) error {
+		if *i == nil {
+			*i = issuers{}
+		}
+		return f(*i)
+	})
 }
 
 // RecordKey records who has made a key. Show its secret only if this succeeds.
@@ -107,7 +92,7 @@ type Belongings struct {
 
 // BelongingsOf returns what Remove would revoke.
 func (s *Store) BelongingsOf(ctx context.Context, u *User) (b Belongings, err error) {
-	i, _, err := s.issuers(ctx)
+	i, err := s.issued.Current(ctx)
 	if err != nil {
 		return b, err
 	}
@@ -139,7 +124,7 @@ func (i issuers) endsWith(u *User, k *accesskey.Key) bool { return k.UID == u.UI
 func (e *edit) removeKeys(u *User) (names []string, err error) {
 	names = []string{}
 	err = e.editIssuers(func(i issuers) error {
-		e.endInvitationsBy(u, i)
+		e.endInvitations(u, i)
 		return e.s.keys.Stage(e.ctx, e.tx, func(keys *accesskey.Keys) error {
 			*keys = slices.DeleteFunc(*keys, func(k accesskey.Key) bool {
 				ends := i.endsWith(u, &k)
@@ -154,7 +139,15 @@ func (e *edit) removeKeys(u *User) (names []string, err error) {
 	return names, err
 }
 
-func (e *edit) endInvitationsBy(u *User, i issuers) {
+// endInvitationsBy ends the open invitations that a user has made.
+func (e *edit) endInvitationsBy(u *User) error {
+	return e.editIssuers(func(i issuers) error {
+		e.endInvitations(u, i)
+		return nil
+	})
+}
+
+func (e *edit) endInvitations(u *User, i issuers) {
 	for _, other := range e.Users {
 		if i.madeBy(u, other.Invitation) {
 			other.Invitation = ""

@@ -31,7 +31,6 @@ func (s *Store) AddKey(ctx context.Context, who *User, k accesskey.Key) (accessk
 	}
 	k.Name = who.KeyPrefix() + k.Name
 	_, err = s.updateUser(ctx, who, func(e *edit, u *User) error {
-		u.limit(&k)
 		return s.keys.Stage(ctx, e.tx, func(keys *accesskey.Keys) error {
 			if len(u.OwnKeys(*keys)) >= maxOwnKeys {
 				return invalid("you have %d keys already; revoke one first", maxOwnKeys)
@@ -47,29 +46,30 @@ func (u *User) OwnKeys(all []accesskey.Key) []accesskey.Key {
 	return slices.DeleteFunc(slices.Clone(all), func(k accesskey.Key) bool { return !u.Made(&k) })
 }
 
-// limit gives one of the user's own keys the user's present rights.
-func (u *User) limit(k *accesskey.Key) {
-	k.GIDs = u.GIDs
-	k.ReadOnly = k.ReadOnly || u.Role == Viewer
-}
-
-// adaptKeys makes the keys follow a change of a user, who had the groups before.
-func (e *edit) adaptKeys(u *User, before []uint32) error {
-	lost := func(gid uint32) bool {
-		return slices.Contains(before, gid) && !slices.Contains(u.GIDs, gid)
+// presentRights implements accesskey.Rights. The stored groups of a key count only if its user ID has
+// no account. A key that an administrator has made for another user needs her role too, since she
+// has seen its secret.
+func (s *Store) presentRights(ctx context.Context, k *accesskey.Key, current bool) error {
+	directory, issued := s.directory.Recent, s.issued.Recent
+	if current {
+		directory, issued = s.directory.Current, s.issued.Current
 	}
-	return e.s.keys.Stage(e.ctx, e.tx, func(keys *accesskey.Keys) error {
-		for i := range *keys {
-			k := &(*keys)[i]
-			if u.Made(k) {
-				u.limit(k)
-			} else if k.UID == u.UID {
-				if lost(k.GIDs[0]) {
-					k.GIDs[0] = u.GIDs[0]
-				}
-				k.GIDs = slices.DeleteFunc(k.GIDs, lost)
-			}
-		}
-		return nil
-	})
+	d, err := directory(ctx)
+	if err != nil || len(d.Users) == 0 {
+		return err
+	}
+	if u := d.WithUID(k.UID); u != nil {
+		k.GIDs, k.ReadOnly, k.Suspended = u.GIDs, k.ReadOnly || u.Role == Viewer, u.Suspended
+	}
+
+	makers, err := issued(ctx)
+	if err != nil {
+		return err
+	}
+	uid, isKnown := (*makers)[digest(k.ID)]
+	if maker := d.WithUID(uid); isKnown && maker != nil {
+		needsRole := uid != k.UID || k.Grants(accesskey.ScriptBucket)
+		k.Suspended = k.Suspended || maker.Suspended || (needsRole && maker.Role != Administrator)
+	}
+	return nil
 }

@@ -21,16 +21,20 @@ type Store struct {
 	keys      *accesskey.Ring
 	directory *sealed.Note[Directory]
 	removed   *sealed.Note[[]uint32] // see removedNote
-	fileIDs   *IDSource              // a pointer, because releases have a Store that is comparable
+	issued    *sealed.Note[issuers]
+	fileIDs   *IDSource // a pointer, because releases have a Store that is comparable
 }
 
-// NewStore returns the users of the file system that m belongs to.
+// NewStore returns the users of the file system that m belongs to, and lets keys follow them.
 func NewStore(m fs.Meta, sealer accesskey.Sealer, keys *accesskey.Ring) *Store {
-	return &Store{
+	s := &Store{
 		meta: m, keys: keys,
 		directory: sealed.New[Directory](m, sealer, "users"),
 		removed:   sealed.New[[]uint32](m, sealer, removedNote),
+		issued:    sealed.New[issuers](m, inClear{}, issuedNote),
 	}
+	keys.Follow(s.presentRights)
+	return s
 }
 
 // An IDSource calls fn for each user ID and group ID that owns a file or stands in an ACL.
@@ -112,14 +116,14 @@ func (s *Store) Add(ctx context.Context, name string, id *Identity, set Settings
 	return u, err
 }
 
-// Set changes a user. Keys of the user ID lose the groups that the user loses.
+// Set changes a user. An administrator who loses that role loses the invitations that she has made.
 func (s *Store) Set(ctx context.Context, who *User, set Settings) (*User, error) {
 	u, err := s.updateUser(ctx, who, func(e *edit, u *User) error {
-		before := u.GIDs
-		if err := e.apply(u, set); err != nil {
+		before := u.Role
+		if err := e.apply(u, set); err != nil || before != Administrator || u.Role == Administrator {
 			return err
 		}
-		return e.adaptKeys(u, before)
+		return e.endInvitationsBy(u)
 	})
 	return u, outlastCaches(ctx, err)
 }

@@ -3,10 +3,7 @@ package account
 import (
 	"context"
 	"encoding/json"
-	"slices"
 	"strings"
-
-	"github.com/wakefs/wakefs/mount/s3/accesskey"
 )
 
 // Since release 0.6.0, a suspended user is stored with this mark after her name. No folded name has
@@ -54,45 +51,40 @@ func (s *Store) Suspend(ctx context.Context, who *User) (u *User, keys []string,
 	u, err = s.updateUser(ctx, who, func(e *edit, u *User) error {
 		u.Suspended = true
 		u.endLogins()
-		return e.editIssuers(func(i issuers) (err error) {
-			e.endInvitationsBy(u, i)
-			keys, err = e.updateSuspendedKeys(u, i)
-			return err
-		})
+		return e.endInvitationsBy(u)
 	})
-	return u, keys, outlastCaches(ctx, err)
+	if err = outlastCaches(ctx, err); err != nil {
+		return nil, nil, err
+	}
+	keys, err = s.suspendedKeys(ctx, u)
+	return u, keys, err
 }
 
 // Resume lets a suspended user in again. It returns the names of her keys that still do not work,
-// because of another suspended user.
+// because of another user.
 func (s *Store) Resume(ctx context.Context, who *User) (u *User, keys []string, err error) {
-	u, err = s.updateUser(ctx, who, func(e *edit, u *User) error {
+	u, err = s.updateUser(ctx, who, func(_ *edit, u *User) error {
 		u.Suspended = false
-		return e.editIssuers(func(i issuers) (err error) {
-			keys, err = e.updateSuspendedKeys(u, i)
-			return err
-		})
-	})
-	return u, keys, outlastCaches(ctx, err)
-}
-
-// updateSuspendedKeys decides which of the keys that end with a user are suspended, and returns
-// their names. A key may have two users: the one that it acts as, and its maker.
-func (e *edit) updateSuspendedKeys(u *User, i issuers) (names []string, err error) {
-	err = e.s.keys.Stage(e.ctx, e.tx, func(keys *accesskey.Keys) error {
-		for n := range *keys {
-			k := &(*keys)[n]
-			if !i.endsWith(u, k) {
-				continue
-			}
-
-			suspends := func(user *User) bool { return user.Suspended && i.endsWith(user, k) }
-			k.Suspended = slices.ContainsFunc(e.Users, suspends)
-			if k.Suspended {
-				names = append(names, k.Name)
-			}
-		}
 		return nil
 	})
+	if err = outlastCaches(ctx, err); err != nil {
+		return nil, nil, err
+	}
+	keys, err = s.suspendedKeys(ctx, u)
+	return u, keys, err
+}
+
+// suspendedKeys returns the names of the keys that end with a user, and do not work now.
+func (s *Store) suspendedKeys(ctx context.Context, u *User) (names []string, err error) {
+	makers, err := s.issued.Current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := s.keys.List(ctx)
+	for _, k := range keys {
+		if k.Suspended && makers.endsWith(u, &k) {
+			names = append(names, k.Name)
+		}
+	}
 	return names, err
 }

@@ -43,8 +43,11 @@ func TestEarlierReleaseFindsNoSuspendedUser(t *testing.T) {
 	}
 }
 
-func TestEarlierReleaseFindsNoSuspendedKey(t *testing.T) {
-	keys := accesskey.Keys{{ID: "hers", Suspended: true}, {ID: "other"}}
+func TestEarlierReleaseKeepsItsSuspendedKey(t *testing.T) {
+	var keys accesskey.Keys
+	if err := json.Unmarshal([]byte(`[{"access_key": "hers suspended X"}, {"access_key": "other"}]`), &keys); err != nil {
+		t.Fatal(err)
+	}
 	var first, second []struct {
 		ID string `json:"access_key"`
 	}
@@ -54,7 +57,7 @@ func TestEarlierReleaseFindsNoSuspendedKey(t *testing.T) {
 	if first[0].ID == second[0].ID || first[1].ID != "other" {
 		t.Errorf("the IDs are stored as %q, and then as %q", first, second)
 	}
-	if keys[0].ID != "hers" || !keys[0].Suspended || keys[1].Suspended {
+	if keys[0].ID != "hers" || keys[0].Suspended {
 		t.Errorf("the keys return as %+v", keys)
 	}
 }

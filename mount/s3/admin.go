@@ -2,6 +2,7 @@ package s3
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 	"time"
@@ -41,8 +42,11 @@ func CheckBucket(name string) error {
 // MaxShare is how long a link from Share can be valid.
 const MaxShare = sign.MaxExpiry
 
-// Share returns a link that lets anybody read an object as the key would. endpoint is the server's
-// scheme and host as the link's users reach it.
+// ownerParam limits a link to the files of one user ID.
+const ownerParam = "x-wakefs-owner"
+
+// Share returns a link that lets anybody read an object as the key would, while its owner stays the
+// same. endpoint is the server's scheme and host as the link's users reach it.
 func Share(
 	ctx context.Context, m fs.Meta, endpoint *url.URL, k *accesskey.Key, bucket, key string, life time.Duration,
 ) (string, error) {
@@ -57,8 +61,12 @@ func Share(
 	if !k.Grants(bucket) {
 		return "", fs.Errorf("share", fs.KindAccess, path, "the key %s is not valid for this bucket", k.Name)
 	}
-	if err := objects.CheckFile(ctx, m, &objects.Ref{Cred: k.Cred(), Bucket: bucket, Key: key}); err != nil {
+	owner, err := objects.OwnerOf(ctx, m, &objects.Ref{Cred: k.Cred(), Bucket: bucket, Key: key})
+	if err != nil {
 		return "", fs.E("share", fs.KindOf(err), path, nil)
 	}
-	return sign.Presign(http.MethodGet, endpoint, path, k.ID, k.Secret, time.Now(), life), nil
+
+	limited := *endpoint
+	limited.RawQuery = fmt.Sprint(ownerParam, "=", owner)
+	return sign.Presign(http.MethodGet, &limited, path, k.ID, k.Secret, time.Now(), life), nil
 }

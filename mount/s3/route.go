@@ -137,7 +137,7 @@ func (c *call) route() (*operation, error) {
 // for a header, or repeats the operation's name.
 func isCommonParam(name string) bool {
 	switch name {
-	case "x-id", "AWSAccessKeyId", "Signature", "Expires", "content-type", "content-md5":
+	case "x-id", ownerParam, "AWSAccessKeyId", "Signature", "Expires", "content-type", "content-md5":
 		return true
 	}
 	return strings.HasPrefix(strings.ToLower(name), "x-amz-")

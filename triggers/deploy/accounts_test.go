@@ -20,6 +20,7 @@ const board = 51
 
 // adasAccount is Accounts in which only ada has one.
 type adasAccount struct {
+	registry.NoAccounts
 	mu   sync.Mutex
 	cred fs.Cred
 }
@@ -38,8 +39,6 @@ func (a *adasAccount) Identity(_ context.Context, uid uint32) (*fs.Cred, bool, e
 	}
 	return new(a.cred), a.cred.GID == ada, nil
 }
-
-func (a *adasAccount) Refresh(context.Context) error { return nil }
 
 // withAccount gives ada an account, in the given groups besides her own.
 func (c *cluster) withAccount(groups ...uint32) *adasAccount {

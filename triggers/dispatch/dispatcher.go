@@ -312,7 +312,7 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	}
 	defer func() { <-d.refreshing }()
 
-	list, err := d.o.Meta.Triggers(ctx)
+	list, err := registry.Present(ctx, d.o.Meta, d.o.Accounts)
 	if err != nil {
 		return err
 	}

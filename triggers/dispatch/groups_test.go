@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/internal/testcluster"
 	"github.com/wakefs/wakefs/triggers/run"
 	"github.com/wakefs/wakefs/triggers/run/host"
@@ -14,6 +15,7 @@ import (
 
 // adasAccount is Accounts in which only ada has one.
 type adasAccount struct {
+	registry.NoAccounts
 	mu   sync.Mutex
 	cred fs.Cred
 }
@@ -32,8 +34,6 @@ func (a *adasAccount) Identity(_ context.Context, uid uint32) (*fs.Cred, bool, e
 	}
 	return new(a.cred), a.cred.GID == ada, nil
 }
-
-func (a *adasAccount) Refresh(context.Context) error { return nil }
 
 // withAccount gives ada an account, in the given groups besides her own.
 func (c *cluster) withAccount(groups ...uint32) *adasAccount {

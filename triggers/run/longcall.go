@@ -151,12 +151,15 @@ func (r *Runner) follow(ctx context.Context, l *LiveHost, call []fs.Invocation) 
 
 // Overtaken reports whether a running call would conflict: something that it has read has changed,
 // or one of its events is no longer waiting. If it cannot tell, the commit will. A call whose user
-// has left a group must start over too.
+// has left a group or is barred must start over too.
 func (r *Runner) Overtaken(ctx context.Context, l *LiveHost, call []fs.Invocation) bool {
 	if len(registry.StillWaiting(ctx, r.o.Meta, call)) < len(call) {
 		return true
 	}
 	if owner, err := registry.PresentOwner(ctx, r.o.Accounts, l.RunsAs); err == nil && !registry.SameGroups(&owner, &l.RunsAs) {
+		return true
+	}
+	if bar, _ := r.o.Accounts.Barred(ctx, l.RunsAs.UID); bar != "" && l.RunsAs.UID != 0 {
 		return true
 	}
 	mu := l.hostMu.Load()

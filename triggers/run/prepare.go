@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -22,6 +23,9 @@ func (a *attempt) prepare(ctx context.Context) (err error) {
 	}
 
 	owner, err := registry.PresentOwner(ctx, r.o.Accounts, a.trigger.Owner)
+	if err == nil && a.pass != nil {
+		err = r.checkOwner(ctx, owner.UID)
+	}
 	if err != nil {
 		return &FailoverError{Err: err}
 	}
@@ -36,6 +40,18 @@ func (a *attempt) prepare(ctx context.Context) (err error) {
 	a.openNetwork(meta)
 	a.live = a.newLiveHost(ctx)
 	return nil
+}
+
+// checkOwner returns an error if a user's functions are disabled. The dispatcher may not know yet.
+func (r *Runner) checkOwner(ctx context.Context, uid uint32) error {
+	if uid == 0 {
+		return nil
+	}
+	bar, err := r.o.Accounts.Barred(ctx, uid)
+	if bar != "" {
+		return fmt.Errorf("the account of user %d is %s", uid, bar)
+	}
+	return err
 }
 
 // newHost returns the function's view of the files, limited to what its script declares.

@@ -98,14 +98,17 @@ func TestMountHelper(t *testing.T) {
 // TestMountWaits checks that a mount with --wait retries until its node is up.
 func TestMountWaits(t *testing.T) {
 	at, m := testkit.Addr(t), newNode(t)
-	if _, stderr, code := runWakefs(t, "mount", at, m.mnt); code != exitNoNode {
+	n := startNode(t, "--disks", "1", "--listen", at)
+	mount := append([]string{"mount", at, m.mnt}, n.asMachine()[2:]...)
+	n.stop()
+	if _, stderr, code := runWakefs(t, mount...); code != exitNoNode {
 		t.Fatalf("no node is there: exit %d, %s", code, stderr)
 	}
-	cmd := wakefsCommand(t.Context(), "mount", at, m.mnt, "--wait", "1m")
+	cmd := wakefsCommand(t.Context(), append(mount, "--wait", "1m")...)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	n := startNode(t, "--disks", "1", "--listen", at)
+	n.start()
 	n.write("f", "x")
 	m.expect("f", "x")
 	m.ok("umount", m.mnt)

@@ -167,7 +167,7 @@ func refusesGrantsOverTheNetwork(n *testNode, at string) {
 	succeed(t, node.IssueCertificate(trust.SystemAt(t.Context(), at)))
 
 	q := admin.GrantRequest{Function: "f", Rights: []admin.Right{{Kind: admin.GrantRunFiles}}}
-	for who, dial := range map[string]wire.Dialer{"mount": mount.Dial, "node": node.Identity().Dial, "local": wire.NetDialer(nil)} {
+	for who, dial := range map[string]wire.Dialer{"mount": mount.Dial, "node": node.Identity().Dial} {
 		client := wire.NewAdmin(wire.ClientOptions{Dial: dial}, at)
 		if _, err := admin.ListTokens.Call(t.Context(), client, admin.None{}); who == "node" && err != nil {
 			t.Errorf("the node's credentials do not work: %v", err)

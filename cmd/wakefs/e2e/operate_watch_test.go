@@ -16,7 +16,7 @@ func TestWatchOnOtherMachines(t *testing.T) {
 	for name, flags := range map[string][]string{
 		"leads":     {"--data", a.data},
 		"does not":  {"--data", b.data},
-		"elsewhere": {"--node", at, "--state", t.TempDir(), "--mount", b.mnt},
+		"elsewhere": append(a.asMachine(), "--mount", b.mnt),
 	} {
 		watch := append([]string{
 			"watch", "--name", strings.ReplaceAll(name, " ", "-"), "--once", "--on", "arrive", "/*.txt",

@@ -158,7 +158,7 @@ func claimant(t *testing.T, system fs.SystemID) (addr string) {
 		t.Fatal(err)
 	}
 	s := wire.NewServer(wire.ServerOptions{Log: slog.New(slog.DiscardHandler)})
-	go func() { _ = s.Serve(a.Listener(l, false)) }() // ErrServerClosed, after:
+	go func() { _ = s.Serve(a.Listener(l)) }() // ErrServerClosed, after:
 	t.Cleanup(func() {
 		if err := s.Close(context.Background()); err != nil {
 			t.Error(err)

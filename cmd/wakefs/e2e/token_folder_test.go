@@ -121,8 +121,7 @@ func TestFolderTokenCommands(t *testing.T) {
 		}
 	}
 
-	t.Log("root copies a file that the token's user could not read")
-	n.must(os.Chmod(n.path("inbox/lab/copy/b"), 0o600))
+	t.Log("root copies another user's file")
 	n.must(os.Chown(n.path("inbox/lab/copy/b"), 0, 0))
 	if out, err := exec.Command("cp", m.path("inbox/lab/copy/b"), m.path("inbox/lab/copy/c")).CombinedOutput(); err != nil {
 		t.Errorf("cp: %v: %s", err, out)

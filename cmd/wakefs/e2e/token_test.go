@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -12,6 +13,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/fs/wire"
 )
 
 // addToken returns a new token and its ID.
@@ -127,4 +129,25 @@ func TestReadOnlyToken(t *testing.T) {
 	if entries, err := os.ReadDir(n.mnt); err != nil || len(entries) != 2 { // file, triggers
 		t.Errorf("the node has %v: %v", entries, err)
 	}
+}
+
+// asMachine returns the flags with which a command reaches the node over TCP, with a new token.
+func (n *testNode) asMachine() []string {
+	n.t.Helper()
+	token, _ := n.addToken()
+	return []string{"--node", n.listen(), "--state", n.t.TempDir(), "--token", token}
+}
+
+func TestLoopbackNeedsAToken(t *testing.T) {
+	n := startNode(t, "--listen", testkit.Addr(t))
+	n.write("private", "salary")
+	copied := filepath.Join(t.TempDir(), "copy")
+	n.says(exitFailed, []string{"cp", "--node", n.listen(), "--state", t.TempDir(), "wakefs:/private", copied}, "token add")
+
+	plain := wire.NewMetaClient(wire.ClientOptions{Dial: wire.NetDialer(nil)}, n.listen())
+	defer plain.Close()
+	if _, err := plain.OpenSession(t.Context(), "without TLS"); err == nil {
+		t.Error("a session opens without TLS")
+	}
+	n.ok(append([]string{"cp", "wakefs:/private", copied}, n.asMachine()...)...)
 }

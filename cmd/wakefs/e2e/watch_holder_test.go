@@ -83,7 +83,7 @@ func TestWatchStandsBy(t *testing.T) {
 	n := startNode(t, "--listen", at)
 	n.ok(append(heldWatch, "--once")...)
 	dir := t.TempDir()
-	elsewhere := []string{"--node", at, "--state", t.TempDir(), "--mount", n.mnt}
+	elsewhere := append(n.asMachine(), "--mount", n.mnt)
 	killAll := func(watch, _ int) error { return syscall.Kill(-watch, syscall.SIGKILL) }
 
 	for i, c := range []struct {
@@ -157,7 +157,7 @@ func TestWatchOutageUsesNoAttempt(t *testing.T) {
 func TestWatchNeedsItsMount(t *testing.T) {
 	at := testkit.Addr(t)
 	n := startNode(t, "--listen", at)
-	m := n.mountAt(at)
+	m := n.mountAt(at, n.asMachine()[2:]...)
 	n.ok(append(heldWatch, "--once")...)
 	m.stop()
 	n.write("a.txt", "content")
@@ -165,7 +165,7 @@ func TestWatchNeedsItsMount(t *testing.T) {
 	dir := t.TempDir()
 	job := `[ -e "$WAKEFS_FILE" ] || exit 0; [ -e go ] && exec awk 1 "$WAKEFS_FILE"
 		echo began; until [ -e go ]; do sleep 0.05; done; false`
-	w := n.startWatch(dir, job, "--attempts", "1", "--node", at, "--state", t.TempDir(), "--mount", m.mnt)
+	w := n.startWatch(dir, job, append(n.asMachine(), "--attempts", "1", "--mount", m.mnt)...)
 	w.awaitText("nothing is mounted there")
 	m.start()
 	w.awaitText("began")

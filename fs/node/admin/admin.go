@@ -113,10 +113,12 @@ type (
 		Version string `json:"version"` // the live version
 		State   string `json:"state"`   // one of the State constants
 		// why the latest save was refused; the previous version stays live
-		Refused  string       `json:"refused,omitempty"`
-		On       List[string] `json:"on"`
-		Owner    uint32       `json:"owner"`
-		Deployed time.Time    `json:"deployed"` // 1970 if never deployed
+		Refused string       `json:"refused,omitempty"`
+		On      List[string] `json:"on"`
+		Owner   uint32       `json:"owner"`
+		// OwnerIs says that the function is disabled because of its owner's account.
+		OwnerIs  funcapi.Bar `json:"owner_is,omitempty"`
+		Deployed time.Time   `json:"deployed"` // 1970 if never deployed
 		// like Deployed, but absent if never deployed
 		DeployedAt time.Time `json:"deployed_at,omitzero"`
 		Queued     uint64    `json:"queued"`

@@ -7,9 +7,9 @@ import (
 	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
-// mayLock returns KindNotFound unless a file is inside or open.
+// mayLock returns an error unless a file is within reach or open.
 func (s *Session) mayLock(ctx context.Context, ino fs.Ino) error {
-	return s.host.Read(ctx, func(r kv.Reader) error { return s.needReadable(r, ino) })
+	return s.host.Read(ctx, func(r kv.Reader) error { return s.mayRead(r, ino, 0) })
 }
 
 // Lock implements fs.Meta.
@@ -22,7 +22,7 @@ func (s *Session) Lock(ctx context.Context, l fs.Lock) error {
 	switch {
 	case err == nil:
 		return s.host.Lock(ctx, l)
-	case l.Again && fs.KindOf(err) == fs.KindNotFound:
+	case l.Again && (fs.KindOf(err) == fs.KindNotFound || fs.KindOf(err) == fs.KindAccess):
 		return nil // the file has left; a refusal would fail the other files of the process too
 	}
 	return err

@@ -3,6 +3,7 @@ package confine
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/internal/kv"
@@ -11,18 +12,19 @@ import (
 
 var errOutside = fs.E("read", fs.KindNotFound, "", nil)
 
-// isReadable reports whether an inode is inside, or the session has it open.
-func (s *Session) isReadable(r kv.Reader, ino fs.Ino) (bool, error) {
-	return state.Readable(r, s.scope.Folder, s.Session(), ino)
+// mayRead returns an error unless the session has an inode open, or its user has the permissions in
+// mask, and a way to it inside the folder.
+func (s *Session) mayRead(r kv.Reader, ino fs.Ino, mask uint32) error {
+	return state.Visitor{Folder: s.scope.Folder, Session: s.Session(), User: &s.scope.User}.MayRead(r, ino, mask)
 }
 
-// needReadable returns KindNotFound unless isReadable holds.
-func (s *Session) needReadable(r kv.Reader, ino fs.Ino) error {
-	readable, err := s.isReadable(r, ino)
-	if err == nil && !readable {
-		return errOutside
+// isReadable reports whether the session may read the attributes of an inode.
+func (s *Session) isReadable(r kv.Reader, ino fs.Ino) (bool, error) {
+	err := s.mayRead(r, ino, 0)
+	if kind := fs.KindOf(err); kind == fs.KindNotFound || kind == fs.KindAccess {
+		return false, nil
 	}
-	return err
+	return err == nil, err
 }
 
 // An ancestor is a directory above the folder. It shows the next name on the way, and nothing of
@@ -33,9 +35,9 @@ type ancestor struct {
 	leased  []fs.Change // all that these depend on
 }
 
-// locate returns nil for an inode that is readable, and KindNotFound if it is no ancestor either.
-func (s *Session) locate(r kv.Reader, ino fs.Ino) (*ancestor, error) {
-	if readable, err := s.isReadable(r, ino); err != nil || readable {
+// locate is mayRead, but describes an ancestor.
+func (s *Session) locate(r kv.Reader, ino fs.Ino, mask uint32) (*ancestor, error) {
+	if err := s.mayRead(r, ino, mask); fs.KindOf(err) != fs.KindNotFound {
 		return nil, err
 	}
 	way, err := state.WayTo(r, s.scope.Folder)
@@ -82,9 +84,9 @@ func (a *ancestor) list(after string, limit int) []fs.Dirent {
 }
 
 // read calls f for an inode that is inside or, with its description, for an ancestor.
-func read[T any](ctx context.Context, s *Session, ino fs.Ino, f func(kv.Reader, *ancestor) (T, error)) (out T, err error) {
+func read[T any](ctx context.Context, s *Session, ino fs.Ino, mask uint32, f func(kv.Reader, *ancestor) (T, error)) (out T, err error) {
 	err = s.host.Read(ctx, func(r kv.Reader) error {
-		above, err := s.locate(r, ino)
+		above, err := s.locate(r, ino, mask)
 		if err == nil {
 			out, err = f(r, above)
 		}
@@ -96,10 +98,10 @@ func read[T any](ctx context.Context, s *Session, ino fs.Ino, f func(kv.Reader, 
 // readCached is like read, for a result that the session may cache. leased returns what that
 // depends on if the inode is inside.
 func readCached[T any](
-	ctx context.Context, s *Session, ino fs.Ino, f func(kv.Reader, *ancestor) (T, error), leased func(T) []fs.Change,
+	ctx context.Context, s *Session, ino fs.Ino, mask uint32, f func(kv.Reader, *ancestor) (T, error), leased func(T) []fs.Change,
 ) (out T, err error) {
 	err = s.host.ReadCached(ctx, func(r kv.Reader) ([]fs.Change, error) {
-		above, err := s.locate(r, ino)
+		above, err := s.locate(r, ino, mask)
 		if err != nil {
 			return nil, err
 		}
@@ -114,7 +116,7 @@ func readCached[T any](
 
 // Lookup implements fs.Meta.
 func (s *Session) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
-	return readCached(ctx, s, dir, func(r kv.Reader, above *ancestor) (fs.Attr, error) {
+	return readCached(ctx, s, dir, state.MayExec, func(r kv.Reader, above *ancestor) (fs.Attr, error) {
 		switch {
 		case above == nil:
 			return state.Lookup(r, dir, name)
@@ -127,7 +129,7 @@ func (s *Session) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr,
 
 // GetAttr implements fs.Meta.
 func (s *Session) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
-	return readCached(ctx, s, ino, func(r kv.Reader, above *ancestor) (fs.Attr, error) {
+	return readCached(ctx, s, ino, 0, func(r kv.Reader, above *ancestor) (fs.Attr, error) {
 		if above != nil {
 			return above.attr, nil
 		}
@@ -137,7 +139,7 @@ func (s *Session) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
 
 // ReadDir implements fs.Meta.
 func (s *Session) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	return readCached(ctx, s, dir, func(r kv.Reader, above *ancestor) ([]fs.Dirent, error) {
+	return readCached(ctx, s, dir, state.MayRead|state.MayExec, func(r kv.Reader, above *ancestor) ([]fs.Dirent, error) {
 		if above != nil {
 			return above.list(after, limit), nil
 		}
@@ -153,7 +155,7 @@ func (s *Session) ReadDir(ctx context.Context, dir fs.Ino, after string, limit i
 
 // Names implements fs.Meta.
 func (s *Session) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
-	return read(ctx, s, dir, func(r kv.Reader, above *ancestor) ([]fs.Dirent, error) {
+	return read(ctx, s, dir, state.MayRead, func(r kv.Reader, above *ancestor) ([]fs.Dirent, error) {
 		if above != nil {
 			return above.list(after, limit), nil
 		}
@@ -163,12 +165,16 @@ func (s *Session) Names(ctx context.Context, dir fs.Ino, after string, limit int
 
 // Readlink implements fs.Meta.
 func (s *Session) Readlink(ctx context.Context, ino fs.Ino) (string, error) {
-	return read(ctx, s, ino, func(r kv.Reader, _ *ancestor) (string, error) { return state.Readlink(r, ino) })
+	return read(ctx, s, ino, 0, func(r kv.Reader, _ *ancestor) (string, error) { return state.Readlink(r, ino) })
 }
 
 // GetXattr implements fs.Meta. The quotas of an ancestor limit the folder too.
 func (s *Session) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
-	return read(ctx, s, ino, func(r kv.Reader, above *ancestor) ([]byte, error) {
+	var mask uint32
+	if strings.HasPrefix(name, "user.") { // as in Linux, the others need no permission
+		mask = state.MayRead
+	}
+	return read(ctx, s, ino, mask, func(r kv.Reader, above *ancestor) ([]byte, error) {
 		if above != nil && name != fs.QuotaXattr {
 			return nil, fs.E("getxattr", fs.KindNoAttr, name, nil)
 		}
@@ -178,7 +184,7 @@ func (s *Session) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte
 
 // ListXattr implements fs.Meta.
 func (s *Session) ListXattr(ctx context.Context, ino fs.Ino) ([]string, error) {
-	return read(ctx, s, ino, func(r kv.Reader, above *ancestor) ([]string, error) {
+	return read(ctx, s, ino, 0, func(r kv.Reader, above *ancestor) ([]string, error) {
 		if above != nil {
 			return nil, nil
 		}
@@ -189,7 +195,7 @@ func (s *Session) ListXattr(ctx context.Context, ino fs.Ino) ([]string, error) {
 // Extents implements fs.Meta.
 func (s *Session) Extents(ctx context.Context, ino fs.Ino, off, length int64) (a fs.Attr, list []fs.Extent, err error) {
 	err = s.host.Read(ctx, func(r kv.Reader) error {
-		err := s.needReadable(r, ino)
+		err := s.mayRead(r, ino, state.MayRead)
 		if err == nil {
 			a, list, err = state.Extents(r, ino, off, length)
 		}
@@ -200,7 +206,7 @@ func (s *Session) Extents(ctx context.Context, ino fs.Ino, off, length int64) (a
 
 // Path implements fs.Meta.
 func (s *Session) Path(ctx context.Context, ino fs.Ino) (string, error) {
-	return read(ctx, s, ino, func(r kv.Reader, above *ancestor) (string, error) {
+	return read(ctx, s, ino, 0, func(r kv.Reader, above *ancestor) (string, error) {
 		if above != nil {
 			return state.Path(r, ino)
 		}

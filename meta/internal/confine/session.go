@@ -1,10 +1,11 @@
 // Package confine is the metadata service as a machine with an fs.Scope sees it. Whatever that
-// machine sends, it reads nothing outside its folder, and changes only what is inside, as its user
+// machine sends, it reads and changes only what is inside its folder, and only as its user
 // could. A file that it has opened there stays usable until it is closed.
 //
 // The rule, request by request:
 //
 //	a read of an inode   It is inside or open, in the same view as the read, or else KindNotFound.
+//	                     Unless it is open, it needs the user's permissions, or else KindAccess.
 //	                     A directory above the folder has made-up attributes, and one entry.
 //	Path                 The inode is inside. It passes over the hard links outside.
 //	Propose              The Tx gets the user, the node's time, Check and Within. Its errors have

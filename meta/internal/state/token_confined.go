@@ -61,7 +61,11 @@ func NamesOnlyInside(r kv.Reader, tx *fs.Tx) (bool, error) {
 			if known[ino] {
 				continue
 			}
-			if readable, err := isReadable(r, getterOf(r), tx.Within, tx.Session, ino, &steps); err != nil || !readable {
+			err := visitorOf(tx).mayRead(r, getterOf(r), ino, 0, &steps)
+			if kind := fs.KindOf(err); kind == fs.KindNotFound || kind == fs.KindAccess {
+				return false, nil
+			}
+			if err != nil {
 				return false, err
 			}
 			known[ino] = true
@@ -153,16 +157,7 @@ func (t *txn) isOutside(ino fs.Ino) (bool, error) {
 	if t.tx.Within == 0 {
 		return false, nil
 	}
-	inside, err := isInside(t.v, t.inode, t.tx.Within, ino, func(dir *inode) (bool, error) {
-		if open, err := t.climbed.pass(dir); !open || dir.UID == t.tx.Cred.UID {
-			return open, err
-		}
-		err := t.may(dir, MayExec)
-		if fs.KindOf(err) == fs.KindAccess {
-			return false, nil
-		}
-		return err == nil, err
-	})
+	inside, err := visitorOf(t.tx).reaches(t.v, t.inode, ino, &t.climbed)
 	return !inside, err
 }
 
@@ -176,7 +171,12 @@ func (t *txn) checkWithin(op fs.Op) error {
 		return fs.KindPermission
 	}
 	if t.onlyKeepsOpen() {
-		return t.checkReadable(inodes[0])
+		// A file that is out of reach counts as gone, so that the sender need not close it.
+		err := visitorOf(t.tx).mayRead(t.v, t.inode, inodes[0], 0, &t.climbed)
+		if fs.KindOf(err) == fs.KindAccess {
+			return fs.KindNotFound
+		}
+		return err
 	}
 
 	for _, ino := range inodes {

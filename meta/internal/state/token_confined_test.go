@@ -207,9 +207,7 @@ func (w *confinedWorld) moveOut(name string) {
 }
 
 func (w *confinedWorld) isReadable(ino fs.Ino) bool {
-	readable, err := Readable(w.v, w.lab, w.session, ino)
-	w.must(err)
-	return readable
+	return Visitor{w.lab, w.session, &fs.Cred{UID: tokenUser, GID: tokenUser}}.MayRead(w.v, ino, MayRead) == nil
 }
 
 func TestConfinedKeepsAnOpenFile(t *testing.T) {
@@ -289,7 +287,7 @@ func TestConfinedDescriptorGivesNoMore(t *testing.T) {
 	if w.use(closed, fs.UseRead) == nil || w.isReadable(closed) || w.isReadable(run) {
 		t.Error("what was not open can be read")
 	}
-	if other, err := Readable(w.v, w.lab, w.session+1, read); other || err != nil {
+	if err := (Visitor{w.lab, w.session + 1, &fs.Cred{UID: tokenUser, GID: tokenUser}}).MayRead(w.v, read, 0); fs.KindOf(err) != fs.KindNotFound {
 		t.Errorf("another session can read the file (%v)", err)
 	}
 

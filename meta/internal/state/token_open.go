@@ -8,7 +8,8 @@ import (
 )
 
 // A confined session's entry among a file's openers is its descriptor. The session gets or widens
-// that entry only while the file is inside, and for writing only if its user may change the file.
+// that entry only while the file is inside and its user may read the file, and for writing only if
+// that user may also change the file.
 // Until the session gives the entry up or ends, the file stays usable, whatever happens to its
 // names and permissions. As with a local descriptor, that gives no right to a name or a directory.
 
@@ -23,18 +24,80 @@ func openerOf(r kv.Reader, id fs.SessionID, ino fs.Ino) (opener, error) {
 
 func (o opener) isOpen() bool { return o.use != fs.UseNone }
 
-// Readable reports whether an inode is inside a folder, or a session has it open.
-func Readable(r kv.Reader, folder fs.Ino, id fs.SessionID, ino fs.Ino) (bool, error) {
-	readable, err := isReadable(r, getterOf(r), folder, id, ino, new(climb))
-	return readable, wrapErr("confine", "", err)
+// A Visitor is a confined session.
+type Visitor struct {
+	Folder  fs.Ino
+	Session fs.SessionID
+	User    *fs.Cred
 }
 
-func isReadable(r kv.Reader, get getter, folder fs.Ino, id fs.SessionID, ino fs.Ino, steps *climb) (bool, error) {
-	if inside, err := isInside(r, get, folder, ino, steps.pass); err != nil || inside {
-		return inside, err
+func visitorOf(tx *fs.Tx) Visitor { return Visitor{tx.Within, tx.Session, &tx.Cred} }
+
+// may is Access, but the owner of an inode may use it whatever its mode; see ownsWithin.
+func (v Visitor) may(r kv.Reader, n *inode, mask uint32) (bool, error) {
+	if n.UID == v.User.UID {
+		return true, nil
 	}
-	o, err := openerOf(r, id, ino)
-	return o.isOpen(), err
+	err := Access(r, &n.Attr, v.User, mask)
+	if fs.KindOf(err) == fs.KindAccess {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// reaches reports whether an inode is inside, and the user may search all directories above it.
+func (v Visitor) reaches(r kv.Reader, get getter, ino fs.Ino, steps *climb) (bool, error) {
+	searches := func(dir *inode) (bool, error) {
+		if open, err := steps.pass(dir); !open {
+			return false, err
+		}
+		return v.may(r, dir, MayExec)
+	}
+	inside, err := isInside(r, get, v.Folder, ino, searches)
+	if err != nil || !inside {
+		return false, err
+	}
+
+	err = ascend(v.Folder, get, func(dir *inode) (more bool, err error) {
+		if dir.Ino != v.Folder {
+			inside, err = searches(dir)
+		}
+		return inside && dir.Nlink > 0, err
+	})
+	return inside, unlessNotFound(err)
+}
+
+// MayRead returns an error unless the session has an inode open, or its user reaches the inode and
+// has the permissions in mask. The error is KindNotFound if the inode is not inside either, and
+// otherwise KindAccess. The attributes of the folder itself are readable.
+func (v Visitor) MayRead(r kv.Reader, ino fs.Ino, mask uint32) error {
+	return wrapErr("confine", "", v.mayRead(r, getterOf(r), ino, mask, new(climb)))
+}
+
+func (v Visitor) mayRead(r kv.Reader, get getter, ino fs.Ino, mask uint32, steps *climb) error {
+	if ino == v.Folder && mask == 0 {
+		return nil
+	}
+	allowed, err := v.reaches(r, get, ino, steps)
+	if allowed && mask != 0 && err == nil {
+		var n *inode
+		if n, err = get(ino); err == nil {
+			// Nothing says in which directory a deleted file was.
+			allowed, err = v.may(r, n, mask)
+			allowed = allowed && (n.Nlink > 0 || n.UID == v.User.UID)
+		}
+	}
+	if err != nil || allowed {
+		return err
+	}
+
+	if o, err := openerOf(r, v.Session, ino); err != nil || o.isOpen() {
+		return err
+	}
+	if inside, err := isInside(r, get, v.Folder, ino, new(climb).pass); err != nil || inside {
+		return orElse(err, fs.KindAccess)
+	}
+	return fs.KindNotFound
 }
 
 // descriptor returns how the sender of a confined Tx has a file open.
@@ -82,16 +145,12 @@ func (t *txn) mayUse(n *inode, next opener) error {
 	if shared, err := t.isAlsoOutside(n.Ino); err != nil || shared {
 		return orElse(err, fs.KindAccess)
 	}
-	return t.mayAppend(n)
+	return orElse(t.checkReadable(n.Ino), t.mayAppend(n)) // any descriptor lets its session read
 }
 
-// checkReadable returns KindNotFound unless the sender of a confined Tx may read an inode.
+// checkReadable returns an error unless the sender of a confined Tx may read a file.
 func (t *txn) checkReadable(ino fs.Ino) error {
-	readable, err := isReadable(t.v, t.inode, t.tx.Within, t.tx.Session, ino, &t.climbed)
-	if err == nil && !readable {
-		return fs.KindNotFound
-	}
-	return err
+	return visitorOf(t.tx).mayRead(t.v, t.inode, ino, MayRead, &t.climbed)
 }
 
 // onlyKeepsOpen reports whether the Tx only records that a file is read, or no longer used.

@@ -25,8 +25,11 @@ type Key struct {
 	Buckets    []string  `json:"buckets"`
 	ReadOnly   bool      `json:"read_only"`
 	Created    time.Time `json:"created"`
-	// Suspended is set while the account of the key's user, or of its maker, is suspended.
+	// Suspended says that the key does not work now, because of the account of its user or of its
+	// maker. Only a Ring sets it, from its Rights.
 	Suspended bool `json:"suspended,omitempty"`
+
+	isHidden bool // from earlier releases; see hidden.go
 }
 
 // ScriptBucket is the bucket of the functions' scripts. A key must be granted it by name.
@@ -61,7 +64,7 @@ func Generate(k Key) (Key, error) {
 	}
 	k.ID, k.Secret = "WK"+rand.Text()[:18], (rand.Text() + strings.ToLower(rand.Text()))[:40]
 	k.Created, k.Buckets = time.Now().UTC().Truncate(time.Second), append([]string{}, k.Buckets...)
-	k.Suspended = false
+	k.Suspended, k.isHidden = false, false
 	return k, nil
 }
 
@@ -98,26 +101,38 @@ func (l *Keys) Insert(k Key) error {
 
 // Ring is the set of keys. It is safe for concurrent use.
 type Ring struct {
-	note *sealed.Note[Keys]
+	note   *sealed.Note[Keys]
+	rights Rights
 }
 
-// NewRing returns the keys of the file system that m belongs to.
-func NewRing(m fs.Meta, sealer Sealer) *Ring { return &Ring{sealed.New[Keys](m, sealer, "s3 keys")} }
+// Rights gives a copy of a stored key the present rights of its user. These may be a second old,
+// unless current is set.
+type Rights func(ctx context.Context, k *Key, current bool) error
 
-// Lookup returns the key with an ID, or nil if there is none or it is suspended. The caller must
-// not modify it.
+// Follow sets the rights of all keys that the ring returns. Call it before any other method.
+func (r *Ring) Follow(rights Rights) { r.rights = rights }
+
+// NewRing returns the keys of the file system that m belongs to.
+func NewRing(m fs.Meta, sealer Sealer) *Ring {
+	return &Ring{sealed.New[Keys](m, sealer, "s3 keys"), func(context.Context, *Key, bool) error { return nil }}
+}
+
+// Lookup returns the key with an ID, or nil if there is none or it is suspended.
 func (r *Ring) Lookup(ctx context.Context, id string) (*Key, error) {
 	keys, err := r.note.Recent(ctx)
-	if err != nil {
+	isNew := err == nil && keys.withID(id) == nil
+	if isNew {
+		keys, err = r.note.Current(ctx)
+	}
+	if err != nil || keys.withID(id) == nil {
 		return nil, err
 	}
-	if k := keys.usable(id); k != nil {
-		return k, nil
-	}
-	if keys, err = r.note.Current(ctx); err != nil { // it may be new
+
+	k := *keys.withID(id)
+	if err := r.rights(ctx, &k, isNew); err != nil || k.Suspended {
 		return nil, err
 	}
-	return keys.usable(id), nil
+	return &k, nil
 }
 
 // List returns all keys by name, with their secrets.
@@ -126,7 +141,11 @@ func (r *Ring) List(ctx context.Context) ([]Key, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append([]Key{}, *keys...), nil
+	list := append([]Key{}, *keys...)
+	for i := 0; i < len(list) && err == nil; i++ {
+		err = r.rights(ctx, &list[i], i == 0)
+	}
+	return list, err
 }
 
 // ShareKey is the name of the key that signs links unless another is chosen.
@@ -140,11 +159,12 @@ func (r *Ring) Signer(ctx context.Context, name string) (Key, error) {
 			return Key{}, err
 		}
 		i, ok := keys.search(name)
-		if ok && (*keys)[i].Suspended {
-			return Key{}, fs.Errorf("key", fs.KindInvalid, name, "it is suspended with its user; choose another")
-		}
 		if ok {
-			return (*keys)[i], nil
+			k := (*keys)[i]
+			if err := r.rights(ctx, &k, true); err != nil || !k.Suspended {
+				return k, err
+			}
+			return Key{}, fs.Errorf("key", fs.KindInvalid, name, "it is suspended with its user; choose another")
 		}
 		if name != ShareKey {
 			return Key{}, fs.Errorf("key", fs.KindNotFound, name, "`wakefs s3 key list` shows the names")

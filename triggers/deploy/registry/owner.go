@@ -7,6 +7,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // NoGroup is the group of a function whose user may not be in the group of its script.
@@ -18,7 +19,9 @@ type Accounts interface {
 	// an account. A removed user has group 65534 alone. ownGroup says that no other user is in the
 	// primary group.
 	Identity(ctx context.Context, uid uint32) (cred *fs.Cred, ownGroup bool, err error)
-	// Refresh makes Identity reflect all changes that were committed before the call.
+	// Barred says why the functions of a user ID must not run, as of at most a second ago.
+	Barred(ctx context.Context, uid uint32) (funcapi.Bar, error)
+	// Refresh makes the other methods reflect all changes that were committed before the call.
 	Refresh(ctx context.Context) error
 }
 
@@ -27,6 +30,27 @@ type NoAccounts struct{}
 
 func (NoAccounts) Identity(context.Context, uint32) (*fs.Cred, bool, error) { return nil, false, nil }
 func (NoAccounts) Refresh(context.Context) error                            { return nil }
+func (NoAccounts) Barred(context.Context, uint32) (funcapi.Bar, error)      { return "", nil }
+
+// Present returns the registrations, in which the functions of barred users are disabled. That is
+// not stored, so a function runs again when its user is resumed, or when it gets another owner.
+func Present(ctx context.Context, meta fs.Meta, accounts Accounts) ([]fs.Trigger, error) {
+	list, err := meta.Triggers(ctx)
+	for i := 0; i < len(list) && err == nil; i++ {
+		var bar funcapi.Bar
+		bar, err = BarOf(ctx, accounts, &list[i])
+		list[i].Disabled = list[i].Disabled || bar != ""
+	}
+	return list, err
+}
+
+// BarOf says why the owner of a function may not run it.
+func BarOf(ctx context.Context, accounts Accounts, t *fs.Trigger) (funcapi.Bar, error) {
+	if t.Owner.UID == 0 || IsWatch(t.Name) {
+		return "", nil
+	}
+	return accounts.Barred(ctx, t.Owner.UID)
+}
 
 // PresentOwner returns a function's identity without the groups that its user has left.
 func PresentOwner(ctx context.Context, accounts Accounts, owner fs.Cred) (fs.Cred, error) {

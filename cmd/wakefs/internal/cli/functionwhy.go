@@ -380,6 +380,8 @@ func waitingOutcome(f *admin.Function, inv *admin.Invocation) outcome {
 		if inv.Output != "" {
 			out.Reason += ": " + inv.Output
 		}
+	case w.Cause == wait.Disabled && f.OwnerIs != "":
+		out.Reason += fmt.Sprintf(": the account of the function's owner is %s; %s", f.OwnerIs, f.OwnerIs.Advice())
 	case w.Cause == wait.Disabled:
 		out.Reason += fmt.Sprintf(": the function is disabled, see `wakefs function enable %s`", f.Name)
 	case w.Cause == wait.NoScript:

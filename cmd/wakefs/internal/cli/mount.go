@@ -37,13 +37,13 @@ func newMount() *cobra.Command {
 node listens on (wakefs up --listen), or its data directory. A change that one mount has
 acknowledged is visible on all others.
 
-The first time, another machine needs a token, which "wakefs token add" prints on the node. The
+The first time, a HOST:PORT needs a token, which "wakefs token add" prints on the node. The
 machine then stays admitted until that token is removed, and remembers the other nodes, so it no
 longer depends on NODE.
 
 An admitted machine ignores further tokens, unless its own was reusable; for other rights, give
-another --state. A mount of a loopback address fails over only if it has a token. In /etc/fstab,
-write suid=true and dev=true. A remount changes only ro, noexec, nosuid and nodev.
+another --state. In /etc/fstab, write suid=true and dev=true. A remount changes only ro, noexec,
+nosuid and nodev.
 
 While the cluster is unreachable, programs block and resume when it returns; a blocked program
 can be killed. --patience sets a timeout after which they get an error.

@@ -111,9 +111,9 @@ func newS3Share() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "share PATH",
 		Short: "Print a link with which anybody can download a file for a while",
-		Long: `Print a link with which anybody can download a file for a while. It serves whatever is at the
-path when it is used. PATH is on a mount, from the root of the file system, or
-s3://BUCKET/KEY.
+		Long: `Print a link with which anybody can download a file for a while. It serves the file that is at
+the path when it is used, if that has the same owner. PATH is on a mount, from the root of the file
+system, or s3://BUCKET/KEY.
 
 Links are signed with the key "share", which is made on first use and reads as root. Removing
 that key revokes them all.`,

@@ -149,17 +149,17 @@ password and logins hold until the link is used.`,
 func newUserSuspend() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "suspend NAME",
-		Short: "Stop a user's logins, shared links, access keys and tokens for now",
+		Short: "Stop a user's logins, shared links, access keys, tokens and functions for now",
 		Long: `Suspend a user's account on all nodes. Its logins end. Its password, its shared links, and the
 access keys and tokens that a removal would revoke do not work until "wakefs user resume". The
-user's functions go on running, and the user's ID can still use other mounts.`,
+user's functions are disabled meanwhile, and their events wait. The user's ID can still use mounts.`,
 	}
 	new(userCommand).complete(cmd, admin.SuspendUser, func(out io.Writer, u admin.User) error {
 		for _, key := range u.SuspendedKeys {
 			fmt.Fprintf(out, "Suspended the key %s.\n", key)
 		}
 		printTokensOf(out, "Suspended", u)
-		_, err := fmt.Fprintf(out, "Suspended %s. User ID %d keeps its functions, and can still use other mounts.\n",
+		_, err := fmt.Fprintf(out, "Suspended %s, and any functions of user ID %d. That ID can still use mounts.\n",
 			u.Name, u.UID)
 		return err
 	})
@@ -170,7 +170,7 @@ func newUserResume() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resume NAME",
 		Short: "Admit a suspended user again",
-		Long:  "Admit a suspended user again, with the same password, shared links, access keys and tokens.",
+		Long:  "Admit a suspended user again, with the same password, shared links, access keys, tokens and functions.",
 	}
 	new(userCommand).complete(cmd, admin.ResumeUser, func(out io.Writer, u admin.User) error {
 		for _, key := range u.SuspendedKeys {
@@ -188,14 +188,15 @@ func newUserRemove() *cobra.Command {
 		Use:   "remove NAME",
 		Short: "Remove a user, with all logins, shared links, access keys and tokens",
 		Long: `Remove a user, with all logins and shared links, and all access keys and tokens for one folder
-that act as the user's ID. The user's files stay, and the user's functions go on running.`,
+that act as the user's ID. The user's files stay. The user's functions are disabled, and their
+events wait, until you give the scripts to another user or remove the functions.`,
 	}
 	new(userCommand).complete(cmd, admin.RemoveUser, func(out io.Writer, u admin.User) error {
 		for _, key := range u.RemovedKeys {
 			fmt.Fprintf(out, "Revoked the key %s.\n", key)
 		}
 		printTokensOf(out, "Revoked", u)
-		_, err := fmt.Fprintf(out, "Removed %s. The files and functions of user ID %d stay.\n", u.Name, u.UID)
+		_, err := fmt.Fprintf(out, "Removed %s. The files of user ID %d stay, and any functions are disabled.\n", u.Name, u.UID)
 		return err
 	})
 	return cmd

@@ -177,7 +177,7 @@ func removeUser(r *request) (reply, error) {
 		return nil, err
 	}
 	q.Text = []string{
-		fmt.Sprintf("The files of user ID %d stay. Its functions go on running, but without its groups.", u.UID),
+		fmt.Sprintf("The files of user ID %d stay. Its functions are disabled until they get another owner.", u.UID),
 		"The user's logins and shared links end. So does each key and token of that ID, and each key " +
 			"and open invitation that the user has made in the console.",
 	}
@@ -234,7 +234,7 @@ func suspendUser(r *request) (reply, error) {
 		"The user's logins end. Until you resume the account, its password and shared links do not work, " +
 			"nor does any key or token of its ID, or any key that it has made in the console. " +
 			"Invitations that it has made end.",
-		fmt.Sprintf("The functions of user ID %d go on running, and that ID can still use other mounts.", u.UID),
+		fmt.Sprintf("The functions of user ID %d are disabled meanwhile. That ID can still use mounts.", u.UID),
 	}}
 	q.Details, err = r.belongings(u.Name)
 	return r.ask("Suspend "+u.Name+"?", q), err

@@ -41,7 +41,7 @@ func (n *Node) openIdentity(ctx context.Context) (err error) {
 	if n.trust, err = trust.Open(n.dir, n.layout.Node, key, time.Now); err != nil {
 		return err
 	}
-	n.followSuspensions()
+	n.followAccounts()
 	if err := errors.Join(guard.CheckGeneration(ctx, n.trust), n.trust.IssueCertificate(n.layout.System)); err != nil {
 		return err
 	}

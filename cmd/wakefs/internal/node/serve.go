@@ -90,7 +90,7 @@ func (n *Node) openWire(context.Context) error {
 	}
 	serve(l)
 	if n.listener != nil {
-		serve(n.trust.Listener(n.listener, wire.IsLoopback(n.cfg.Listen)))
+		serve(n.trust.Listener(n.listener))
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/mount/account"
 	"github.com/wakefs/wakefs/mount/s3"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
@@ -54,21 +55,22 @@ func (n *Node) openUsers(ctx context.Context) error {
 	return nil
 }
 
-// followSuspensions makes the tokens of suspended users fail. Machines are served before openUsers,
-// so it has a store of its own, from the first refresh of the members on.
-func (n *Node) followSuspensions() {
-	users := sync.OnceValue(func() *account.Store { return account.NewStore(n.session, n.trust, nil) })
-	n.trust.FollowSuspensions(func(ctx context.Context) (uids []uint32, err error) {
+// followAccounts gives the tokens their users' rights. Machines are served before openUsers, so it
+// has a store of its own, from the first refresh of the members on.
+func (n *Node) followAccounts() {
+	users := sync.OnceValue(func() *account.Store {
+		return account.NewStore(n.session, n.trust, accesskey.NewRing(n.session, n.trust))
+	})
+	n.trust.FollowAccounts(func(ctx context.Context) (map[uint32]trust.Account, error) {
 		d, err := users().Current(ctx)
 		if err != nil {
 			return nil, err
 		}
+		accounts := make(map[uint32]trust.Account, len(d.Users))
 		for _, u := range d.Users {
-			if u.Suspended {
-				uids = append(uids, u.UID)
-			}
+			accounts[u.UID] = trust.Account{Cred: u.Cred(), ReadOnly: u.Role == account.Viewer, Suspended: u.Suspended}
 		}
-		return uids, nil
+		return accounts, nil
 	})
 }
 

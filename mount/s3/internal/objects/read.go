@@ -60,21 +60,22 @@ func (s *Store) Stat(ctx context.Context, ref *Ref, forRead bool) (*Object, erro
 	return &o, nil
 }
 
-// CheckFile returns an error of the file system unless ref is a regular file that may be read.
-func CheckFile(ctx context.Context, m fs.Meta, ref *Ref) error {
-	switch p, err := locate(ctx, m, ref, nil, false); {
+// OwnerOf returns an error of the file system unless ref is a regular file that may be read.
+func OwnerOf(ctx context.Context, m fs.Meta, ref *Ref) (uid uint32, err error) {
+	p, err := locate(ctx, m, ref, nil, false)
+	switch {
 	case fault.NoSuchBucket.Matches(err), err == nil && !p.found():
-		return fs.KindNotFound
+		return 0, fs.KindNotFound
 	case err != nil:
-		return err
+		return 0, err
 	case p.last().Attr.IsDir():
-		return fs.KindIsDir
+		return 0, fs.KindIsDir
 	case !p.exists():
-		return fs.KindInvalid
+		return 0, fs.KindInvalid
 	case !p.last().MayRead:
-		return fs.KindAccess
+		return 0, fs.KindAccess
 	}
-	return nil
+	return p.last().Attr.UID, nil
 }
 
 // ErrChanged is the error of reading an object that a program has since written to.

@@ -2,6 +2,7 @@ package sign
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -56,14 +57,16 @@ func (s Signer) Sign(r *http.Request, at time.Time) error {
 }
 
 // Presign returns a URL that allows one method on a path, from at until life has passed. endpoint
-// has only a scheme and a host.
+// has only a scheme, a host, and any further parameters to sign.
 func Presign(method string, endpoint *url.URL, path, keyID, secret string, at time.Time, life time.Duration) string {
 	c := &Claim{method: method, time: at.UTC().Format(timeFormat)}
 	c.scope = c.time[:8] + "/" + DefaultRegion + "/s3/aws4_request"
-	query := string(appendQuery(nil, url.Values{
+	values := endpoint.Query()
+	maps.Copy(values, url.Values{
 		"X-Amz-Algorithm": {algorithm}, "X-Amz-Credential": {keyID + "/" + c.scope}, "X-Amz-Date": {c.time},
 		"X-Amz-Expires": {strconv.Itoa(int(life.Seconds()))}, "X-Amz-SignedHeaders": {"host"},
-	}))
+	})
+	query := string(appendQuery(nil, values))
 	host := endpoint.Host
 	if port := endpoint.Port(); endpoint.Scheme+port == "http80" || endpoint.Scheme+port == "https443" {
 		host = strings.TrimSuffix(host, ":"+port) // as clients do

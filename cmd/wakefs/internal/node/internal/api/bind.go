@@ -126,7 +126,7 @@ func (s *Server) Bind(p Parts) {
 		trust: p.Trust, session: p.Session, files: p.Files, users: p.Users,
 	}
 	s.triggers = triggerHandlers{
-		session: p.Session, files: p.Files, output: p.Output, logs: &s.logs,
+		session: p.Session, accounts: p.Users, files: p.Files, output: p.Output, logs: &s.logs,
 		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,
 		activity: new(activity.Record), held: p.Meta.HeldFiles, installing: new(nameLocks), leading: p.Functions.Leading,
 		strayNotes: p.Meta.Strays, rejectionsStand: p.Meta.RejectionsStand, recalls: new(recallCache),

@@ -83,7 +83,7 @@ func (h *fileHandlers) findLive(ctx context.Context, name string) (*live, error)
 }
 
 func (h *fileHandlers) findWatch(ctx context.Context, trigger string) (fs.Trigger, error) {
-	list, err := h.triggers.session.Triggers(ctx)
+	list, err := registry.Present(ctx, h.triggers.session, h.triggers.accounts)
 	if err != nil {
 		return fs.Trigger{}, err
 	}
@@ -156,7 +156,7 @@ func (h *fileHandlers) list(ctx context.Context, req []byte, w io.Writer) error 
 
 // allLive returns the functions that have a live version by name, and perhaps the durable watches.
 func (h *fileHandlers) allLive(ctx context.Context, withWatches bool) (map[string]*live, error) {
-	list, err := h.triggers.session.Triggers(ctx)
+	list, err := registry.Present(ctx, h.triggers.session, h.triggers.accounts)
 	if err != nil {
 		return nil, err
 	}

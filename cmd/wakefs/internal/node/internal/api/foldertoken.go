@@ -26,19 +26,38 @@ func (h *tokenHandlers) tokenForFolder(ctx context.Context, q admin.TokenRequest
 	if err != nil {
 		return admin.Token{}, err
 	}
-	list, err := acl.Read(ctx, h.session, &dir, acl.Access)
-	if err != nil {
-		return admin.Token{}, err
-	}
 
 	var t admin.Token
-	const writeAndSearch = 3
-	if !q.ReadOnly && !list.Permits(&dir, &user, writeAndSearch) {
-		t.Warning = fmt.Sprintf("User %d may not create files in %s. To allow it, run chown %[1]d on that folder, in a mount.",
-			user.UID, q.Folder)
+	if t.Warning, err = h.warnOfClosedFolders(ctx, &q, &user); err != nil {
+		return t, err
 	}
 	t.Text, t.Member, err = h.trust.TokenForFolder(ctx, q.Expires, q.Terms, dir.Ino, user)
 	return t, err
+}
+
+// warnOfClosedFolders says so if a token's user may not reach its folder, or not use it.
+func (h *tokenHandlers) warnOfClosedFolders(ctx context.Context, q *admin.TokenRequest, user *fs.Cred) (warning string, _ error) {
+	const search, write = 1, 2
+	for p := q.Folder; ; p = path.Dir(p) {
+		dir, err := h.files.Resolve(ctx, p, true)
+		if err != nil {
+			return "", err
+		}
+		list, err := acl.Read(ctx, h.session, &dir, acl.Access)
+		switch {
+		case err != nil:
+			return "", err
+		case dir.UID != user.UID && !list.Permits(&dir, user, search):
+			warning = fmt.Sprintf("User %d may not enter %s, so the machine cannot either. To allow it, run "+
+				"setfacl -m u:%[1]d:x on that folder, in a mount.", user.UID, p)
+		case p == q.Folder && !q.ReadOnly && !list.Permits(&dir, user, write):
+			warning = fmt.Sprintf("User %d may not create files in %s. To allow it, run "+
+				"setfacl -m u:%[1]d:rwx on that folder, in a mount.", user.UID, p)
+		}
+		if p == "/" {
+			return warning, nil
+		}
+	}
 }
 
 // findFolder returns the folder of a request, and cleans its path.
@@ -129,8 +148,7 @@ func (h *tokenHandlers) findUser(ctx context.Context, q *admin.TokenRequest, dir
 
 	uid, gids, err := accesskey.ParseIdentity(who)
 	for _, u := range accounts.Users {
-		isNamed, isOwner := err != nil && u.Name == account.Fold(who), q.User == "" && u.UID == dir.UID
-		if isNamed || isOwner {
+		if isNamed := err != nil && u.Name == account.Fold(who); isNamed || (err == nil && u.UID == uid) {
 			uid, gids, err = u.UID, u.GIDs, nil
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/deploy"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
 )
 
 // This file has the calls of `wakefs function install`, upgrade, set and apply.
@@ -63,7 +64,7 @@ func (h *triggerHandlers) settledFunctions(ctx context.Context) (map[string]*fs.
 	if err := h.awaitDeployer(ctx); err != nil {
 		return nil, err
 	}
-	list, err := h.session.Triggers(ctx)
+	list, err := registry.Present(ctx, h.session, h.accounts)
 	byName := make(map[string]*fs.Trigger, len(list))
 	for i := range list {
 		t := &list[i]

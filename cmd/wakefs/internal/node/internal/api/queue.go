@@ -330,7 +330,7 @@ func (h *triggerHandlers) busyWith(ctx context.Context, q *admin.WaitRequest, cl
 	held = slices.DeleteFunc(held, func(f meta.HeldFile) bool {
 		return file != "" && f.Path != file && !strings.HasPrefix(f.Path, file+"/")
 	})
-	list, err := h.session.Triggers(ctx)
+	list, err := registry.Present(ctx, h.session, h.accounts)
 	if err != nil {
 		return "", err
 	}

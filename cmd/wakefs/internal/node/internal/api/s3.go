@@ -30,7 +30,7 @@ func (h *s3Handlers) keyAdd(ctx context.Context, k admin.S3Key) (admin.NewS3Key,
 			return admin.NewS3Key{}, err
 		}
 	}
-	if err := h.checkActive(ctx, k.UID); err != nil {
+	if err := h.useAccount(ctx, &k); err != nil {
 		return admin.NewS3Key{}, err
 	}
 	warnings, err := h.closedBuckets(ctx, &k)
@@ -41,13 +41,14 @@ func (h *s3Handlers) keyAdd(ctx context.Context, k admin.S3Key) (admin.NewS3Key,
 	return admin.NewS3Key{S3Key: k, Endpoint: h.endpoint, Warnings: warnings}, err
 }
 
-// checkActive returns an error if a user ID has a suspended account.
-func (h *s3Handlers) checkActive(ctx context.Context, uid uint32) error {
+// useAccount gives a new key the groups of its user's account, which must not be suspended.
+func (h *s3Handlers) useAccount(ctx context.Context, k *admin.S3Key) error {
 	d, err := h.users.Current(ctx)
 	if err != nil {
 		return err
 	}
-	if u := d.WithUID(uid); u != nil {
+	if u := d.WithUID(k.UID); u != nil {
+		k.GIDs = u.GIDs
 		return u.CheckActive()
 	}
 	return nil

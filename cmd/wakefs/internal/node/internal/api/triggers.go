@@ -28,6 +28,7 @@ import (
 // triggerHandlers serve `wakefs function`. They run on the leader.
 type triggerHandlers struct {
 	session    fs.Meta
+	accounts   registry.Accounts
 	files      *client.Client
 	output     *calllog.Log
 	logs       *logHandlers
@@ -57,7 +58,7 @@ type triggerHandlers struct {
 // functions returns all registrations except watches. One that has never been live gets the owner
 // of its script.
 func (h *triggerHandlers) functions(ctx context.Context) ([]fs.Trigger, error) {
-	list, err := h.session.Triggers(ctx)
+	list, err := registry.Present(ctx, h.session, h.accounts)
 	list = slices.DeleteFunc(list, func(t fs.Trigger) bool { return registry.IsWatch(t.Name) && t.Source == 0 })
 	for i := range list {
 		if t := &list[i]; t.Version == "" && t.Source != 0 {
@@ -103,6 +104,10 @@ func (h *triggerHandlers) rows(ctx context.Context) ([]admin.Function, error) {
 func (h *triggerHandlers) judgedRow(ctx context.Context, t *fs.Trigger) (row admin.Function, err error) {
 	row = h.rowOf(ctx, t)
 	if row.RejectedInARow, err = h.rejectedInARow(t); err != nil {
+		return row, err
+	}
+
+	if row.OwnerIs, err = registry.BarOf(ctx, h.accounts, t); err != nil {
 		return row, err
 	}
 
@@ -347,6 +352,9 @@ func (h *triggerHandlers) propose(ctx context.Context, op fs.Op) (fs.OpResult, e
 // triggerSet disables (Drop) or enables a trigger.
 func (h *triggerHandlers) triggerSet(ctx context.Context, q admin.FunctionRequest) (struct{}, error) {
 	t, err := h.findSaved(ctx, q.Trigger)
+	if err == nil && !q.Drop {
+		err = h.checkOwner(ctx, &t)
+	}
 	if err == nil {
 		err = h.deployer().SetDisabled(ctx, t.Name, q.Drop)
 	}
@@ -354,6 +362,15 @@ func (h *triggerHandlers) triggerSet(ctx context.Context, q admin.FunctionReques
 		err = h.dispatcher().Rescan(ctx)
 	}
 	return struct{}{}, err
+}
+
+// checkOwner returns an error if the account of a function's owner keeps it disabled.
+func (h *triggerHandlers) checkOwner(ctx context.Context, t *fs.Trigger) error {
+	bar, err := registry.BarOf(ctx, h.accounts, t)
+	if bar == "" {
+		return err
+	}
+	return fs.Errorf("function", fs.KindInvalid, t.Name, "the account of its owner, user %d, is %s; %s", t.Owner.UID, bar, bar.Advice())
 }
 
 // triggerRemove removes a function. It drops the waiting events first, and then, in one Tx, the

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"slices"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/account"
@@ -21,12 +20,15 @@ type userHandlers struct {
 	follow     call   // followAccountsCall, on the leader
 }
 
-// followAccountsCall returns when the functions have the groups of their users' accounts.
+// followAccountsCall returns when the functions have the rights of their users' accounts.
 const followAccountsCall = "trigger.accounts"
 
 func (h *triggerHandlers) followAccounts(ctx context.Context, _ struct{}) (struct{}, error) {
 	follow := func(ctx context.Context, d *deploy.Deployer) error { return d.FollowAccounts(ctx) }
-	return struct{}{}, h.whileLeading(ctx, follow)
+	if err := h.whileLeading(ctx, follow); err != nil {
+		return struct{}{}, err
+	}
+	return struct{}{}, h.dispatcher().Rescan(ctx)
 }
 
 // updateFunctions brings the functions in line with a user who has just been changed.
@@ -35,7 +37,7 @@ func (h *userHandlers) updateFunctions(ctx context.Context, u *account.User) err
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s is changed, but that user's functions may still get the events of the former groups; "+
+	return fmt.Errorf("%s is changed, but that user's functions may not have followed; "+
 		"run `wakefs user set` for any user to update them: %w", u.Name, err)
 }
 
@@ -112,11 +114,10 @@ func (h *userHandlers) set(ctx context.Context, q admin.UserRequest) (admin.User
 			return admin.User{}, err
 		}
 	}
-	before := slices.Clone(u.GIDs)
 	if u, err = h.users.Set(ctx, u, q.Settings); err != nil {
 		return admin.User{}, err
 	}
-	if err := errors.Join(h.adaptTokens(ctx, u, before), h.updateFunctions(ctx, u)); err != nil {
+	if err := h.updateFunctions(ctx, u); err != nil {
 		return admin.User{}, err
 	}
 	return h.describe(ctx, u)
@@ -159,7 +160,7 @@ func (h *userHandlers) changeSuspension(
 	out := describeUser(h.users.Last(), u)
 	out.SuspendedKeys = keys
 	out.Tokens, _, err = h.tokensOf(ctx, u.UID)
-	return out, err
+	return out, errors.Join(err, h.updateFunctions(ctx, u))
 }
 
 func (h *userHandlers) remove(ctx context.Context, q admin.UserRequest) (admin.User, error) {

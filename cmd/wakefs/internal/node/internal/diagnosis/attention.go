@@ -141,6 +141,9 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 	}
 
 	switch w := f.FirstWait(); {
+	case f.OwnerIs != "":
+		add(admin.WarningFunctionWaits, fmt.Sprintf("is disabled, since the account of user %d is %s, and %s", f.Owner, f.OwnerIs, waiting),
+			f.OwnerIs.Advice())
 	case !enabled:
 	case f.Missing && f.Backlog > 0:
 		add(admin.WarningFunctionWaits, "has no script, and "+waiting,

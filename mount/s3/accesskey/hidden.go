@@ -7,17 +7,17 @@ import (
 	"strings"
 )
 
-// Since release 0.6.0, a suspended key is stored under an ID that no client can guess: its own,
-// this mark, and a random text. No valid ID has a space.
+// Releases 0.6.0 to 0.10.0 stored a suspended key under an ID that no client can guess: its own,
+// this mark, and a random text. No valid ID has a space. The mark means nothing to this release, but
+// stays for the nodes of 0.10.0.
 const suspendedMark = " suspended "
 
 // MarshalJSON returns the stored form of the keys.
 func (l Keys) MarshalJSON() ([]byte, error) {
 	stored := slices.Clone([]Key(l))
 	for i := range stored {
-		if k := &stored[i]; k.Suspended {
+		if k := &stored[i]; k.isHidden {
 			k.ID += suspendedMark + rand.Text()
-			k.Suspended = false
 		}
 	}
 	return json.Marshal(stored)
@@ -31,15 +31,7 @@ func (l *Keys) UnmarshalJSON(b []byte) error {
 
 	for i := range *l {
 		k := &(*l)[i]
-		k.ID, _, k.Suspended = strings.Cut(k.ID, suspendedMark)
-	}
-	return nil
-}
-
-// usable returns the key with an ID, or nil if there is none or it is suspended.
-func (l Keys) usable(id string) *Key {
-	if k := l.withID(id); k != nil && !k.Suspended {
-		return k
+		k.ID, _, k.isHidden = strings.Cut(k.ID, suspendedMark)
 	}
 	return nil
 }

@@ -1,0 +1,18 @@
+package funcapi
+
+// A Bar says why the functions of a user are disabled. It is empty if they are not.
+type Bar string
+
+// The reasons, which are states of the user's account.
+const (
+	OwnerSuspended Bar = "suspended"
+	OwnerRemoved   Bar = "removed"
+)
+
+// Advice says how a function can run again.
+func (b Bar) Advice() string {
+	if b == OwnerSuspended {
+		return "resume the account, give the script to another user with chown, or remove the function"
+	}
+	return "give the script and its folder to another user with chown, or remove the function"
+}
