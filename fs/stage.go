@@ -9,8 +9,11 @@ package fs
 //     that did.
 //  2. The call reads a result, and the event concerns the result's source, or a source of that, and
 //     began before the call's own.
-//  3. The call is for a unit, and reads a result of a part's earlier version, which no event is
-//     going to replace.
+//  3. The call is for a unit, and reads or lists a result of a part's earlier version, which no
+//     event is going to replace.
+//  4. The call is for a unit, within which a unit of another function lacks its head.
+//
+// For a folder of results, the files beside their sources count as parts too.
 
 // An Ancestor is an event whose call has led to a later one.
 type Ancestor struct {
@@ -37,16 +40,17 @@ const (
 type StageQuery struct {
 	Readers []InvocationID // the events of the call
 	// Upstream names the functions whose work can reach what the call may read. Only their events
-	// count for rule 1.
+	// and units count for rules 1 and 4.
 	Upstream []string
-	// Result is the file that the call is about to read, or 0. No rule applies to a file that no other
-	// function has made.
+	// Result is the file that the call is about to read, the folder that it has listed, or 0. No rule
+	// applies to a file that no other function has made.
 	Result Ino
 	Except []InvocationID // events that wait for the call themselves
 }
 
 // An OpenEvent is what a call waits for. It is zero if there is none. For rule 3, it has
-// FileSkipped, and the Path of the result.
+// FileSkipped, and the Path of the result. For rule 4, it has FileUnknown, the ID of the reader,
+// and the Path of the mate or of the marker's folder.
 type OpenEvent struct {
 	ID       InvocationID `json:"id"`
 	Trigger  string       `json:"function"`

@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"errors"
+	"fmt"
 	"path"
 	"strings"
 	"testing"
@@ -415,4 +416,163 @@ func TestPassOfFormerLeaderGoesOn(t *testing.T) {
 			t.Errorf("the pass has not ended: %+v, %v", left, err)
 		}
 	})
+}
+
+// sortInto writes the result of a file to the folder below /out that its content names first.
+func sortInto(c *wake.Context, e wake.Event) error {
+	text, err := c.ReadText(e.Path)
+	folder, content, _ := strings.Cut(text, " ")
+	if err != nil || content == "bad" {
+		return errors.Join(err, errors.New("it is bad"))
+	}
+	for i, word := range strings.Fields(content) {
+		err = errors.Join(err, c.WriteFile(fmt.Sprintf("/out/%s/%s.%d", folder, e.Name, i), []byte(word)))
+	}
+	return err
+}
+
+func TestQuietFolderFindsItsSourcesByOrigins(t *testing.T) {
+	for name, tt := range map[string]struct {
+		files       [][2]string // the first is bad
+		early, late []string
+	}{
+		"a folder for each delivery": {
+			[][2]string{{"may/b", "x bad"}, {"may/a", "x 1"}, {"june/a", "y 3"}}, []string{"3"}, []string{"3", "12"},
+		},
+		"subfolders": {
+			[][2]string{{"may/t/b", "x/t bad"}, {"may/s/a", "x/s 1"}, {"june/s/a", "y/s 3"}}, []string{"3"}, []string{"3", "12"},
+		},
+		"one inbox for all": {
+			[][2]string{{"b", "x bad"}, {"a", "x 1"}, {"c", "y 3"}}, nil, []string{"3", "12"},
+		},
+		"an inbox of archives": {
+			[][2]string{{"b", "x bad"}, {"a", "y 3 4"}}, []string{"34"}, []string{"34", "2"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			sum := func(c *wake.Context, e wake.Event) error { return collectFolder(c, e.Path) }
+			onPipeline(t, handlers{"convert": sortInto, "sum": sum}, func(t *testing.T, s *stage) {
+				s.deployWith("convert", "on ready /scans/**", "attempts 1")
+				s.deployWith("sum", "on ready /out/*/", "settle 5s")
+				for _, file := range tt.files {
+					s.Write("/scans/"+file[0], file[1])
+				}
+				s.wantCollected(tt.early...)
+
+				bad := tt.files[0]
+				s.Write("/scans/"+bad[0], strings.Replace(bad[1], "bad", "2", 1))
+				s.wantCollected(tt.late...)
+			})
+		})
+	}
+}
+
+func TestBusyInboxDelaysQuietFolderOnlyOnce(t *testing.T) {
+	sum := func(c *wake.Context, e wake.Event) error { return collectFolder(c, e.Path) }
+	onPipeline(t, handlers{"convert": sortInto, "sum": sum}, func(t *testing.T, s *stage) {
+		s.deployWith("convert", "on ready /scans/*", "settle 5s")
+		s.deployWith("sum", "on ready /out/x/", "settle 2s")
+		s.Write("/scans/a", "x 1")
+		time.Sleep(4 * time.Second)
+		s.Write("/scans/b", "x 2")
+		for i := range 30 { // the inbox has an open event at any time
+			s.Write(fmt.Sprint("/scans/other", i), "y 0")
+			time.Sleep(time.Second)
+		}
+		s.wantStats("sum", 1, 0, 0, 0)
+		s.wantCollected("12")
+	})
+}
+
+func TestOuterUnitWaitsForIncompleteInnerUnit(t *testing.T) {
+	const folder = "/parts/run/s2"
+	sample := func(c *wake.Context, e wake.Event) error {
+		text, err := c.ReadText(path.Dir(e.Path) + "/a.p")
+		return errors.Join(err, c.WriteFile("/samples/"+path.Base(path.Dir(e.Path)), []byte(text)))
+	}
+	complete := func(s *stage) { s.Write(folder+"/sample", "") }
+	dismiss := func(p string) func(*stage) {
+		return func(s *stage) { s.Do(&fs.SetTrigger{Name: "sample", Dismiss: true, File: p}) }
+	}
+
+	for name, tt := range map[string]struct {
+		glob, needs, blamed string
+		act                 func(s *stage)
+		want                string
+	}{
+		"the marker comes":        {"/parts/*/*/sample", ".", folder, complete, "12"},
+		"at any depth":            {"/parts/**/sample", ".", folder, complete, "12"},
+		"the folder is dismissed": {"/parts/*/*/sample", ".", folder, dismiss(folder), "1"},
+		"the files are deleted":   {"/parts/*/*/sample", ".", folder, func(s *stage) { s.remove(folder + "/a.p") }, "1"},
+		"the head of a pair comes": {
+			"/parts/*/*/*.head", "{stem}.p", folder + "/a.p", func(s *stage) { s.Write(folder+"/a.head", "") }, "12",
+		},
+		"a lone mate is dismissed": {"/parts/*/*/*.head", "{stem}.p", folder + "/a.p", dismiss(folder + "/a.p"), "1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onPipeline(t, handlers{"sample": sample, "sum": sumOf("/samples/*")}, func(t *testing.T, s *stage) {
+				s.deployWith("sample", "on ready "+tt.glob, "needs "+tt.needs)
+				for _, file := range [][2]string{{"s1/a.p", "1"}, {"s1/sample"}, {"s1/a.head"}, {"s2/a.p", "2"}, {"done"}} {
+					s.Write("/parts/run/"+file[0], file[1])
+				}
+				s.wantCollected()
+				s.wantBlamed("sum", `it waits for sample, which lacks the marker or mate for "`+tt.blamed+`"`)
+
+				tt.act(s)
+				s.wantCollected(tt.want)
+			})
+		})
+	}
+
+	t.Run("the run comes again", func(t *testing.T) {
+		onPipeline(t, handlers{"sample": sample, "sum": sumOf("/samples/*")}, func(t *testing.T, s *stage) {
+			s.deployWith("sample", "on ready /parts/*/*/sample", "needs .")
+			s.Write(folder+"/a.p", "1")
+			complete(s)
+			s.send("run")
+			s.wantCollected("1")
+
+			s.Write(folder+"/a.p", "2")
+			s.send("run")
+			s.wantCollected("1")
+			complete(s)
+			s.wantCollected("1", "2")
+		})
+	})
+}
+
+// countResults lists the results of a marker's parts, and opens none.
+func countResults(c *wake.Context, e wake.Event) error {
+	results, err := c.ReadDir("/out/" + path.Base(path.Dir(e.Path)))
+	all, _ := c.ReadText("/all")
+	return errors.Join(err, c.WriteFile("/all", fmt.Append(nil, all, len(results), " ")))
+}
+
+func TestUnitListsNoResultOfAnEarlierDelivery(t *testing.T) {
+	for name, resend := range map[string]func(s *stage){
+		"a bad part is deleted": func(s *stage) {
+			s.send("d1", "3", "wrong")
+			s.wantCollected("2")
+			s.remove("/parts/d1/b.p")
+		},
+		"the folder is replaced": func(s *stage) {
+			for _, name := range []string{"/a.p", "/b.p", "/done", ""} {
+				s.remove("/parts/d1" + name)
+			}
+			s.send("d1", "3")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onPipeline(t, handlers{"sum": countResults}, func(t *testing.T, s *stage) {
+				s.send("d1", "1", "2")
+				s.wantCollected("2")
+
+				resend(s)
+				s.wantCollected("2")
+				s.wantBlamed("sum", `it waits until "/out/d1/b.p" is deleted or replaced, which convert made from an earlier delivery`)
+				s.remove("/out/d1/b.p")
+				s.wantCollected("2", "1")
+			})
+		})
+	}
 }

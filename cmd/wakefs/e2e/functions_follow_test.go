@@ -237,3 +237,36 @@ func TestPartThatWasPutAsideCountsUntilTheNextDelivery(t *testing.T) {
 	n.write("in/d1", "1")
 	n.exits(exitOK, "wait --file /in/d1")
 }
+
+func TestRunWaitsForSampleWithoutItsMarker(t *testing.T) {
+	n := startNode(t)
+	n.deploy("sample", handler("//wake:on ready /runs/*/*/done\n//wake:needs .",
+		`return c.WriteFile("/samples/"+e.Path[len("/runs/r/"):len(e.Path)-len("/done")], nil)`))
+	n.deploy("run", handler("//wake:on ready /runs/*/done\n//wake:needs .", `list, err := c.ReadDir("/samples")
+		if err != nil { return err }
+		return c.WriteFile("/count", []byte{'0' + byte(len(list))})`))
+
+	for _, name := range []string{"s1/a", "s1/done", "s2/a", "s3/a", "done"} {
+		n.write("runs/r/"+name, "x")
+	}
+	n.exits(exitAttention, "wait --file /runs/r/done", "it waits for sample, which lacks the marker or mate for")
+	n.write("runs/r/s3/done", "x")
+	n.exits(exitAttention, "wait", `"/runs/r/s2"`)
+	n.exits(exitOK, "dismiss sample /runs/r/s2", "dismissed /runs/r/s2")
+	n.exits(exitOK, "wait --file /runs/r/done")
+	n.prints("cat count", "2")
+}
+
+func TestQuietFolderWaitsForSourcesOfAnotherName(t *testing.T) {
+	n := startNode(t)
+	n.deploy("text", handler("//wake:on ready /scans/*/*", `if e.Name == "bad" { return c.Reject(e, "it is blank") }
+		return c.WriteFile("/text/volume/"+e.Name, nil)`))
+	n.deploy("bind", handler("//wake:on ready /text/*/\n//wake:settle 100ms", `return c.WriteFile("/book", []byte("bound"))`))
+
+	n.write("scans/may/bad", "x")
+	n.write("scans/may/good", "x")
+	n.exits(exitAttention, "wait --file /scans/may/good", `it waits for text, which has rejected "/scans/may/bad"`)
+	n.exits(exitOK, "dismiss text /scans/may/bad")
+	n.exits(exitOK, "wait --file /scans/may/good")
+	n.prints("cat book", "bound")
+}

@@ -58,6 +58,8 @@ func (r Reason) Text() string {
 			return "it waits for " + function + ", which has rejected " + file
 		case fs.FileSkipped:
 			return "it waits until " + file + " is deleted or replaced, which " + function + " made from an earlier delivery"
+		case fs.FileUnknown:
+			return "it waits for " + function + ", which lacks the marker or mate for " + file
 		case fs.FileMissing:
 			return "it waits for " + function + ", whose call for " + file + " was undone"
 		}

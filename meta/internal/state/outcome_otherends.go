@@ -234,6 +234,10 @@ func (t *txn) dismissFile(w *subscriber, s *stats, p string) error {
 		return orElse(err, fs.E("", fs.KindNotFound, p, nil))
 	}
 
+	if n.IsDir() && w.needsFolder && !w.selects(n, p) {
+		return t.dismissUnmarked(w, s, n, p)
+	}
+
 	selected := w.selects(n, p)
 	err = t.events.dismissStray(w, p)
 	if err == nil && selected && w.needsFolder {

@@ -128,10 +128,11 @@ func (q *txQueue) evictSent(slotKey []byte, slot uint64) error {
 	var x sent
 	key = append([]byte(nil), key...)
 	found, err := load(q.v, key, x.decode)
-	if found && x.slot == slot {
-		q.v.Delete(key)
+	if !found || x.slot != slot || err != nil {
+		return err
 	}
-	return err
+	q.v.Delete(key)
+	return q.keepWithdrawal(key, &x)
 }
 
 // noteEnd records the path of an arrival that ends without a call.

@@ -41,6 +41,7 @@ const (
 	tagFollower   = 'j' // ino, invocation → nothing; index of postponed and announced arrivals
 	tagKept       = 'J' // invocation → its copy, if its call has rejected the file or was undone
 	tagLetterAt   = 'y' // trigger, 0, path → its newest dead letter that has a descent
+	tagWithdrawn  = 'B' // bucket → withdrawal
 
 	// These exist only after history has been started.
 	tagBorn     = 'X' // ino, name → TxNum of an xattr, whose value has no room for it

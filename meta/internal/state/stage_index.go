@@ -25,6 +25,9 @@ type StageIndex struct {
 	next     fs.InvocationID // all earlier invocations have been read
 	entries  *btreemap.BTreeMap[stageKey, struct{}]
 	read     int // invocations in entries, including those that have ended
+
+	sources     map[fs.InvocationID]*unitSources // of the events for folders that have asked
+	liveSources int                              // how many of those the last sweep has kept
 }
 
 type stageKey struct {

@@ -1,7 +1,9 @@
 package state
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/internal/kv"
@@ -11,32 +13,89 @@ import (
 // the results of its parts anew, as in a pass. The unit is then missing. That applies only to the
 // functions whose results the calls for such units have read (ledger.fedBy).
 
-// A call for a unit looks at up to sampledReads of the files that it has read, and its ledger
+// A call for a unit looks at sampledEntries files of each folder that it has listed, and its ledger
 // remembers the last maxFedBy functions.
 const (
-	sampledReads = 256
-	maxFedBy     = 16
+	sampledEntries = 256
+	maxFedBy       = 16
 )
 
-// noteFeeders records whose results the call for a unit has read.
+// noteFeeders records whose results the call for a unit has read, looked up or listed.
 func (t *txn) noteFeeders(s *stats) error {
-	read := slices.DeleteFunc(slices.Clone(t.tx.Pre), func(p fs.Pre) bool { return p.Kind != fs.PreData })
-	for i := 0; i < len(read); i += 1 + len(read)/sampledReads {
-		n, err := getInode(t.v.Base(), read[i].Ino)
-		if err == fs.KindNotFound {
+	base := t.v.Base()
+	var files []fs.Ino
+	for _, pre := range t.tx.Pre {
+		files = append(files, cmp.Or(pre.Child, pre.Ino))
+		if pre.Kind != fs.PreVersion {
 			continue
 		}
+
+		left := sampledEntries
+		err := scan(base, key1(nil, tagEntry, pre.Ino), key1(nil, tagEntry, pre.Ino+1), false, func(k, v []byte) (bool, error) {
+			var e entry
+			err := parse(k, v, e.decode)
+			files, left = append(files, e.Ino), left-1
+			return left > 0, err
+		})
 		if err != nil {
 			return err
 		}
+	}
 
+	slices.Sort(files)
+	return readEach(base, tagInode, slices.Compact(files), func(_ fs.Ino, k, v []byte) error {
+		var n inode
+		err := parse(k, v, n.decode)
 		maker := hashOf(0, n.Origin.Trigger)
-		if n.Origin.Trigger != "" && n.Origin.Trigger != s.name && !slices.Contains(s.fedBy[:], maker) {
+		if n.IsRegular() && n.Origin.Trigger != "" && n.Origin.Trigger != s.name && !slices.Contains(s.fedBy[:], maker) {
 			copy(s.fedBy[1:], s.fedBy[:])
 			s.fedBy[0] = maker
 		}
+		return err
+	})
+}
+
+// noteMarkerName leaves the name of a handled marker with its folder, since the glob for markers
+// may fit any entry of a large folder.
+func (t *txn) noteMarkerName(s *stats, marker string) error {
+	dir, _, err := t.events.find(dirOf(marker))
+	if dir == nil || s.id == 0 || s.fedBy[0] == 0 {
+		return err
 	}
-	return nil
+	return t.queue.putBeside(dir, outcome{ledger: s.id.parts(), link: headName(marker), aside: folderHash(marker), sentTo: baseOf(marker)})
+}
+
+// headsOver returns the paths that may be the heads of a function's handled units with a part.
+func (t *txn) headsOver(w *subscriber, id ledgerID, part string) (heads []string, err error) {
+	if folder, _ := w.quietFolderOf(part); folder != "" {
+		return []string{folder}, nil
+	}
+
+	heads = []string{part}
+	for _, dir := range w.headFoldersAbove(part) {
+		for _, n := range w.needs {
+			found, err := t.events.headsIn(w, dir, w.beginningsOf(n, n.valuesIn(strings.TrimPrefix(part[len(dir):], "/"))))
+			if err != nil {
+				return nil, err
+			}
+			heads = append(heads, slices.DeleteFunc(found, func(head string) bool { return !Within(part, w.matePath(n, head)) })...)
+		}
+
+		var list outcomes
+		_, ino, err := entryAt(t.v, dir)
+		if err == nil && w.needsFolder {
+			list, err = getOutcomes(t.v, ino)
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, o := range list {
+			if o.ledger == id.parts() && o.sentTo != "" {
+				heads = append(heads, below(dir, o.sentTo))
+			}
+		}
+	}
+	return heads, nil
 }
 
 // noteStage is for the last call of an invocation.
@@ -46,7 +105,11 @@ func (t *txn) noteStage(inv *fs.Invocation, s *stats) error {
 		return nil
 	}
 	if w.ancestorOf(inv).Reach == fs.ReachUnit {
-		if err := t.noteFeeders(s); err != nil {
+		err := t.noteFeeders(s)
+		if err == nil && w.needsFolder && !inv.Event.IsFolderArrival() {
+			err = t.noteMarkerName(s, inv.Event.Path)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -72,24 +135,15 @@ func (t *txn) outdateUnits(w *subscriber, line []fs.Ancestor) error {
 		return err
 	}
 
-	f := &audited{subscriber: *w, ledger: s.ledger}
 	for _, a := range line {
-		if a.Path == "" {
-			continue
+		var heads []string
+		if a.Path != "" {
+			heads, err = t.headsOver(w, s.id, a.Path)
 		}
-		head, err := formerHead(t.v, f, a.Path)
-		if err != nil {
-			return err
-		}
-		n, _, err := t.events.find(head)
-		if err != nil {
-			return err
-		}
-
-		last, err := t.queue.outcomeAt(&s, n, head)
-		isSameUnit := a.Reach == fs.ReachUnit && (a.Path == head || a.Path == dirOf(head))
-		if last != nil && last.isSuccessWith(n) && last.marks&markOutdated == 0 && !isSameUnit {
-			err = t.queue.amend(w.name, n, head, func(o *outcome) { o.marks |= markOutdated })
+		for i := 0; i < len(heads) && err == nil; i++ {
+			if isSameUnit := a.Reach == fs.ReachUnit && (a.Path == heads[i] || a.Path == dirOf(heads[i])); !isSameUnit {
+				err = t.outdate(&s, w.name, heads[i])
+			}
 		}
 		if err != nil {
 			return err
@@ -98,27 +152,46 @@ func (t *txn) outdateUnits(w *subscriber, line []fs.Ancestor) error {
 	return nil
 }
 
-// isOutdated reports whether a later content of a result's source has got no result, or a later
-// delivery lacks that source. No event is open for the source.
-func isOutdated(r kv.Reader, made *fs.Origin) (bool, error) {
+func (t *txn) outdate(s *stats, trigger, head string) error {
+	n, _, err := t.events.find(head)
+	if err != nil {
+		return err
+	}
+	last, err := t.queue.outcomeAt(s, n, head)
+	if last == nil || !last.isSuccessWith(n) || last.marks&markOutdated != 0 {
+		return err
+	}
+	return t.queue.amend(trigger, n, head, func(o *outcome) { o.marks |= markOutdated })
+}
+
+// isOutdated reports whether a later content of a result's source has no result, or a later
+// delivery lacks that source. now is the file at the source's path, or nil.
+func isOutdated(r kv.Reader, made *fs.Origin, now *inode) (bool, error) {
+	if now != nil {
+		isSame := now.Ino == made.Ino && now.DataVersion <= made.InputVersion
+		if isSame || !now.IsRegular() || now.Arrived != now.DataVersion {
+			return false, nil
+		}
+	}
+
 	var s stats
 	if _, err := load(r, keyString(nil, tagStats, made.Trigger), s.decode); err != nil {
 		return false, err
 	}
-	_, ino, err := entryAt(r, made.Path)
+	if now == nil {
+		before, err := s.withdrawnBefore(r, made.Path)
+		return made.Invocation < before, err
+	}
+	list, err := getOutcomes(r, now.Ino)
+	return !slices.ContainsFunc(list, func(o outcome) bool { return o.ledger == s.id && o.isSuccessWith(now) }), err
+}
+
+// isOlderThanFolder reports whether a result was made before the present folder got its path.
+func isOlderThanFolder(r kv.Reader, n *inode, folder string) (bool, error) {
+	at, _, err := entryAt(r, folder)
 	if err != nil {
 		return false, err
 	}
-	if ino == 0 {
-		x, err := s.sentAt(r, made.Path)
-		isLater := x != nil && x.event >= made.Invocation && x.head == ""
-		return isLater && ((x.end.verdict != verdictDone && x.event > made.Invocation) || x.end.marks&markSuperseded != 0), err
-	}
-
-	n, err := getInode(r, ino)
-	if err != nil || !n.IsRegular() || n.Arrived != n.DataVersion || (ino == made.Ino && n.DataVersion <= made.InputVersion) {
-		return false, err
-	}
-	list, err := getOutcomes(r, ino)
-	return !slices.ContainsFunc(list, func(o outcome) bool { return o.ledger == s.id && o.isSuccessWith(n) }), err
+	named, err := namedBy(r, at)
+	return named > n.Edited, err
 }

@@ -4,85 +4,197 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
-	pathglob "github.com/wakefs/wakefs/fs/glob"
 	"github.com/wakefs/wakefs/meta/internal/kv"
 )
 
 // This file has the rules of fs/stage.go.
 
-// IsResult reports whether a function has made the content of a file.
-func IsResult(r kv.Reader, ino fs.Ino) (bool, error) {
+// MayBeResult reports whether a function has made the content of a file, or the inode is a folder.
+func MayBeResult(r kv.Reader, ino fs.Ino) (bool, error) {
 	n, err := getInode(r, ino)
-	return err == nil && n.Origin.Trigger != "", wrapErr("awaited", "", unlessNotFound(err))
+	return err == nil && (n.Origin.Trigger != "" || n.IsDir()), wrapErr("awaited", "", unlessNotFound(err))
 }
+
+// A StageTurn runs f on the latest state, for which the StageIndex is current. The leader accepts
+// no Tx meanwhile, so a search through a large folder takes many turns.
+type StageTurn func(f func(kv.Reader) error) error
 
 // Awaited implements fs.Invocations.Awaited. It prefers an event that needs no person, since a
 // correction of the file may be among those, and then the newest.
-func (x *StageIndex) Awaited(r kv.Reader, q *fs.StageQuery) (fs.OpenEvent, error) {
-	s := stageSearch{index: x, r: r, q: q}
+func (x *StageIndex) Awaited(turn StageTurn, q *fs.StageQuery) (fs.OpenEvent, error) {
 	for _, id := range q.Readers {
-		var err error
-		if s.reader, err = GetInvocation(r, id); err == nil {
-			err = s.applyRules()
-			err = orElse(err, s.err)
-		}
-		if err != nil && fs.KindOf(err) != fs.KindNotFound {
+		s := stageSearch{index: x, turn: turn, q: q}
+		if err := s.applyRules(id); err != nil && fs.KindOf(err) != fs.KindNotFound {
 			return fs.OpenEvent{}, wrapErr("awaited", "", err)
 		}
-		if s.found.ID != 0 {
-			break
+		if s.found.ID == 0 {
+			continue
 		}
+
+		if s.sources != nil && s.found.State != fs.FileWaiting { // the correction must count
+			s.sources.horizon = 0
+		}
+		return s.found, nil
 	}
-	return s.found, nil
+	return fs.OpenEvent{}, nil
 }
 
 // maxOffered ends a search among events that need a person. All parts of a large unit may have
 // failed, and the leader accepts no Tx meanwhile.
 const maxOffered = 64
 
-// A stageSearch applies the rules to the readers of one query in turn.
+// A stageSearch applies the rules to one reader of a query.
 type stageSearch struct {
-	index   *StageIndex
-	r       kv.Reader
-	q       *fs.StageQuery
+	index *StageIndex
+	turn  StageTurn
+	q     *fs.StageQuery
+
+	// These are valid during a turn.
+	r    kv.Reader
+	dirs map[string]fs.Ino // see fileAt
+
 	reader  fs.Invocation
-	parts   []string // of its unit
+	parts   []string     // the files and folders of its unit, beginning with its head or its folder
+	folder  string       // that of a marker, or the quiet folder; else ""
+	sources *unitSources // nil without such a folder
+
 	found   fs.OpenEvent
 	offered int
 	err     error // of offer
 }
 
-func (s *stageSearch) applyRules() error {
-	if s.q.Result == 0 {
-		return s.searchParts()
-	}
+func (s *stageSearch) isOver() bool { return s.found.ID != 0 }
 
-	n, err := getInode(s.r, s.q.Result)
-	if err != nil || n.Origin.Trigger == s.reader.Trigger {
-		return unlessNotFound(err)
+// inTurn runs some steps on one state, until one of them finds what to wait for.
+func (s *stageSearch) inTurn(steps ...func() error) error {
+	if s.isOver() {
+		return nil
 	}
-	// A delivery may have been sent again since the call was admitted.
-	if err := s.searchParts(); err != nil || s.err != nil || s.found.ID != 0 {
+	return s.turn(func(r kv.Reader) (err error) {
+		s.r, s.dirs = r, make(map[string]fs.Ino)
+		for i := 0; i < len(steps) && err == nil && !s.isOver(); i++ {
+			err = steps[i]()
+			err = orElse(err, s.err)
+		}
 		return err
+	})
+}
+
+func (s *stageSearch) applyRules(reader fs.InvocationID) error {
+	// Also for a result, since a delivery may have been sent again after the call was admitted.
+	err := s.inTurn(func() error { return s.findParts(reader) }, s.searchParts)
+	if err == nil && s.sources != nil && !s.isOver() {
+		err = s.surveySources()
 	}
-	if err := eachSource(s.r, n, s.reader.Trigger, s.searchSource); err != nil || s.err != nil || s.found.ID != 0 {
+	switch {
+	case err != nil:
 		return err
-	}
-	if n.Nlink == 0 {
+	case s.q.Result != 0:
+		return s.searchResult()
+	case len(s.parts) == 0:
 		return nil
 	}
 
-	// A part may have been dismissed or deleted, and have left the result of its earlier version.
-	return eachSource(s.r, n, s.reader.Trigger, func(made *fs.Origin) (more bool, err error) {
-		if !s.isOfPart(s.index.triggers.ancestorAt(made)) {
+	// The events come last too, since a marker that a turn has seen may have come after the first.
+	if err := orElse(s.inTurn(s.searchFeeds), s.searchInner()); err != nil {
+		return err
+	}
+	return s.inTurn(s.searchParts, s.searchFeeds)
+}
+
+// walkedEntries is how many entries of a folder one turn visits.
+const walkedEntries = 128
+
+// walk visits the entries of a folder, and of those subfolders that visit enters, until the search
+// is over.
+func (s *stageSearch) walk(folder string, visit func(p string, e *entry) (enter bool, err error)) (err error) {
+	type position struct{ folder, from string }
+	for stack := []position{{folder, ""}}; len(stack) > 0 && err == nil && !s.isOver(); {
+		at := stack[len(stack)-1]
+		stack = stack[:len(stack)-1]
+
+		err = s.inTurn(func() error {
+			_, dir, err := entryAt(s.r, at.folder)
+			if dir == 0 {
+				return err
+			}
+
+			left := walkedEntries
+			return scan(s.r, keyName(nil, tagEntry, dir, at.from), key1(nil, tagEntry, dir+1), false, func(k, v []byte) (bool, error) {
+				var e entry
+				name := string(k[9:])
+				left--
+				if err := parse(k, v, e.decode); err != nil || left < 0 {
+					stack = append(stack, position{at.folder, name})
+					return false, err
+				}
+
+				enter, err := visit(below(at.folder, name), &e)
+				if enter && e.Type == fs.ModeDir {
+					stack = append(stack, position{folder: below(at.folder, name)})
+				}
+				return !s.isOver(), err
+			})
+		})
+	}
+	return err
+}
+
+// searchResult applies rules 2 and 3 to a file, or rule 3 to the files of a folder.
+func (s *stageSearch) searchResult() error {
+	var n *inode
+	listed := ""
+	err := s.inTurn(func() (err error) {
+		n, err = getInode(s.r, s.q.Result)
+		switch {
+		case err != nil:
+		case n.IsDir():
+			listed, err = Path(s.r, n.Ino)
+		default:
+			err = s.eachSource(n, func(made *fs.Origin, _ *inode) (bool, error) { return s.searchSource(made, s.reader.ID) })
+		}
+		return err
+	}, func() error { return s.searchOutdated(n) })
+	if err != nil || listed == "" || len(s.parts) == 0 {
+		return err
+	}
+
+	return s.walk(listed, func(_ string, e *entry) (enter bool, err error) {
+		n, err := getInode(s.r, e.Ino)
+		if err == nil {
+			err = s.searchOutdated(n)
+		}
+		return false, err
+	})
+}
+
+// searchOutdated applies rule 3. A part may have been dismissed or deleted, and have left the
+// result of its earlier version.
+func (s *stageSearch) searchOutdated(n *inode) error {
+	if n.Nlink == 0 || n.IsDir() || len(s.parts) == 0 {
+		return nil
+	}
+
+	return s.eachSource(n, func(made *fs.Origin, now *inode) (more bool, err error) {
+		a := s.index.triggers.ancestorAt(made)
+		if !s.isOfPart(a) && !s.sources.isInFolder(&a) {
 			return true, nil
 		}
-		outdated, err := isOutdated(s.r, made)
-		if outdated && err == nil {
-			s.found = fs.OpenEvent{ID: made.Invocation, Trigger: n.Origin.Trigger, State: fs.FileSkipped}
-			s.found.Path, err = Path(s.r, n.Ino)
+		outdated, err := isOutdated(s.r, made, now)
+		hasLeftMarker := now == nil && s.folder != "" && s.sources.hasMarker && s.isOfPart(a)
+		if !outdated && err == nil && hasLeftMarker {
+			outdated, err = isOlderThanFolder(s.r, n, s.folder)
 		}
-		return !outdated, err
+		if !outdated || err != nil {
+			return true, err
+		}
+
+		if _, err := s.searchSource(made, s.index.next); s.isOver() || err != nil {
+			return false, err
+		}
+		s.found = fs.OpenEvent{ID: made.Invocation, Trigger: n.Origin.Trigger, State: fs.FileSkipped}
+		s.found.Path, err = Path(s.r, n.Ino)
+		return false, err
 	})
 }
 
@@ -108,13 +220,15 @@ func (s *stageSearch) isLeftOver(e *Open) (bool, error) {
 		return false, nil
 	}
 
+	// A sender may delete the file from which the whole delivery has come.
+	isPart := func(a fs.Ancestor) bool { return s.isOfPart(a) || (s.sources.isInFolder(&a) && !s.sources.isCommon(a)) }
 	isOfEarlierDelivery := slices.ContainsFunc(e.Descent, func(earlier fs.Ancestor) bool {
-		return earlier.Path != "" && !s.isOfPart(earlier) && slices.ContainsFunc(s.reader.Descent, func(later fs.Ancestor) bool {
+		return earlier.Path != "" && !isPart(earlier) && slices.ContainsFunc(s.reader.Descent, func(later fs.Ancestor) bool {
 			return later.Trigger == earlier.Trigger && later.Path == earlier.Path && later.ID > earlier.ID
 		})
 	})
 	for _, a := range s.index.lineOf(&e.Invocation) {
-		if !s.isOfPart(a) {
+		if !isPart(a) {
 			continue
 		}
 		_, ino, err := entryAt(s.r, a.Path)
@@ -143,23 +257,26 @@ func mayHaveTaken(r kv.Reader, a *fs.Ancestor) (bool, error) {
 	return x == nil || x.end.call != 0 && (x.removed || x.now != ""), err
 }
 
-// searchParts applies rule 1.
+// searchParts applies rule 1 to the unit's own parts.
 func (s *stageSearch) searchParts() error {
-	if err := s.findParts(); err != nil {
-		return err
-	}
-	concernsPart := func(e *Open) bool {
+	return s.searchBelow(s.parts, func(_ *Open, line []fs.Ancestor) bool { return slices.ContainsFunc(line, s.isOfPart) })
+}
+
+// searchBelow offers the events that concern some paths, or descend from such events, if they
+// count.
+func (s *stageSearch) searchBelow(paths []string, counts func(e *Open, line []fs.Ancestor) bool) error {
+	visit := func(e *Open) bool {
 		line := s.index.lineOf(&e.Invocation)
 
 		// Nested units end from the inside out, and two functions on one unit run in any order.
 		own := &line[len(line)-1]
 		encloses := own.Reach == fs.ReachUnit && Within(s.parts[0], own.Path)
-		return encloses || !slices.ContainsFunc(line, s.isOfPart) || s.offer(e, false)
+		return encloses || !counts(e, line) || s.offer(e, false)
 	}
 
-	for _, part := range s.parts {
+	for _, p := range paths {
 		for _, trigger := range s.q.Upstream {
-			if more, err := s.index.search(s.r, trigger, part, true, concernsPart); !more || err != nil {
+			if more, err := s.index.search(s.r, trigger, p, true, visit); !more || err != nil {
 				return err
 			}
 		}
@@ -182,107 +299,81 @@ func isAbout(a *fs.Ancestor, p string) bool {
 	return Within(a.Path, p) || a.Reach == fs.ReachSome && Within(p, a.Path)
 }
 
-// findParts sets s.parts to the files and folders of the reader's unit, beginning with its head or
-// its folder. A folder of results also stands for the folder of their sources, if it is named after
-// that: /converted/d1 is not complete while /parts/d1 is being converted.
-func (s *stageSearch) findParts() error {
+// findParts sets the reader, and what is known of its unit.
+func (s *stageSearch) findParts(reader fs.InvocationID) (err error) {
+	if s.reader, err = GetInvocation(s.r, reader); err != nil {
+		return err
+	}
 	w, head := s.index.triggers.named(s.reader.Trigger), &s.reader.Event
 	unit := w.ancestorOf(&s.reader)
-	s.parts = nil
 	if unit.Reach != fs.ReachUnit {
 		return nil
 	}
 
 	s.parts = []string{unit.Path}
-	if !head.IsFolderArrival() {
-		for _, n := range w.needs {
-			s.parts = append(s.parts, w.matePath(n, head.Path))
-		}
-		if !w.needsFolder {
-			return nil
-		}
+	for i := 0; !head.IsFolderArrival() && i < len(w.needs); i++ {
+		s.parts = append(s.parts, w.matePath(w.needs[i], head.Path))
 	}
-
-	// The event has no descent if a person has caused it.
-	sources, err := s.sourcesIn(unit.Path)
-	for _, a := range append(sources, s.reader.Descent...) {
-		folder := a.Path
-		if a.Reach == fs.ReachFile && folder != "" {
-			folder = dirOf(folder)
-		}
-		// Further up, a word such as a year may be that of many deliveries.
-		hasItsWords := pathglob.IsNamedAfter("/"+baseOf(unit.Path), folder)
-		for !hasItsWords && len(folder) > 1 && baseOf(folder) != baseOf(unit.Path) {
-			folder = dirOf(folder)
-		}
-		if len(folder) > 1 && !slices.Contains(s.parts, folder) {
-			s.parts = append(s.parts, folder)
-		}
+	if head.IsFolderArrival() || w.needsFolder {
+		s.folder, s.sources = unit.Path, s.sourcesOf(reader)
 	}
-	return err
+	return nil
 }
 
-// sampledEntries is how many entries sourcesIn examines. It runs for each result that a call opens.
-const sampledEntries = 16
-
-// sourcesIn returns the descent of one of the first results in or below a folder.
-func (s *stageSearch) sourcesIn(folder string) ([]fs.Ancestor, error) {
-	_, ino, err := entryAt(s.r, folder)
-	found := []fs.Ino{ino}
-	for i := 0; i < len(found) && ino != 0 && err == nil; i++ {
-		var n *inode
-		if n, err = getInode(s.r, found[i]); err != nil {
-			break
-		}
-		if !n.IsDir() && n.Origin.Path != "" && n.Origin.Trigger != s.reader.Trigger {
-			return traceDescent(s.r, &s.index.triggers, n)
-		}
-
-		if left := sampledEntries - len(found); n.IsDir() && left > 0 {
-			var list []fs.Dirent
-			list, err = names(s.r, n.Ino, "", min(left, sampledEntries/2))
-			for k := range list {
-				found = append(found, list[k].Attr.Ino)
-			}
-		}
-	}
-	return nil, err
-}
-
-// searchSource applies rule 2 to one source, and reports whether to search on.
-func (s *stageSearch) searchSource(made *fs.Origin) (more bool, err error) {
+// searchSource offers the events for one source that began before an invocation, and reports
+// whether to search on.
+func (s *stageSearch) searchSource(made *fs.Origin, before fs.InvocationID) (more bool, err error) {
 	replaces := func(e *Open) bool {
 		p := e.Event.Path
 		isForSource := p == made.Path || e.Event.Type == fs.EventFolder && Within(made.Path, p)
-		return !isForSource || e.State == fs.FileMissing || began(&e.Invocation) >= s.reader.ID || s.offer(e, true)
+		return !isForSource || e.State == fs.FileMissing || began(&e.Invocation) >= before || s.offer(e, true)
 	}
 
 	// The index has the event of a marker under its folder.
 	return s.index.search(s.r, made.Trigger, s.index.triggers.ancestorAt(made).Path, false, replaces)
 }
 
-// eachSource visits the origin of a result, and back through the stages those of its sources. It
-// stops at the results of the function reader.
-func eachSource(r kv.Reader, n *inode, reader string, visit func(*fs.Origin) (more bool, err error)) error {
+// eachSource visits the origin of a result, and back through the stages those of its sources, each
+// with the file that is now at its path, or nil. It stops at the results of the reader's function.
+func (s *stageSearch) eachSource(n *inode, visit func(made *fs.Origin, now *inode) (more bool, err error)) error {
 	for range fs.MaxChain {
 		made := n.Origin
-		if made.Path == "" || made.Trigger == reader {
+		if made.Path == "" || made.Trigger == s.reader.Trigger {
 			return nil
 		}
-		if more, err := visit(&made); !more || err != nil {
+		source, err := s.fileAt(made.Path)
+		if err != nil {
+			return err
+		}
+		if more, err := visit(&made, source); !more || err != nil {
 			return err
 		}
 
-		_, ino, err := entryAt(r, made.Path)
-		if ino == 0 { // a call has moved the source away
-			ino = made.Ino
+		if source == nil { // a call has moved it away
+			source, err = getInode(s.r, made.Ino)
 		}
-		if err != nil || ino == n.Ino {
-			return err
-		}
-		if n, err = getInode(r, ino); err != nil {
+		if err != nil || source.Ino == n.Ino {
 			return unlessNotFound(err)
 		}
+		n = source
 	}
 	return nil
+}
+
+// fileAt returns the inode at a path, or nil.
+func (s *stageSearch) fileAt(p string) (n *inode, err error) {
+	dir, known := s.dirs[dirOf(p)]
+	if !known {
+		if _, dir, err = entryAt(s.r, dirOf(p)); err != nil {
+			return nil, err
+		}
+		s.dirs[dirOf(p)] = dir
+	}
+
+	var e entry
+	if found, err := load(s.r, keyName(nil, tagEntry, dir, baseOf(p)), e.decode); !found || err != nil {
+		return nil, err
+	}
+	n, err = getInode(s.r, e.Ino)
+	return n, dangling(err, e.Ino)
 }

@@ -75,6 +75,9 @@ func (h *Host) ReadDir(name, after string, limit int) ([]wake.Attr, error) {
 	}
 	put(&h.inputs.listed, name, true)
 	entries, err := h.listWhole(dir.Ino, after, limit)
+	if err == nil {
+		err = h.checkCurrent(name, &dir)
+	}
 	if err != nil {
 		return nil, toScript(err)
 	}

@@ -105,12 +105,14 @@ func (h *Host) mayUse(name string, a *fs.Attr) error {
 	return h.whole.stop(obstacle)
 }
 
-// checkCurrent keeps the call from a result that is about to be replaced (fs/stage.go). Once the
-// call has read the file, a replacement makes it conflict.
+// checkCurrent keeps the call from a result that is about to be replaced, and that of a unit also
+// from a folder with an outdated result (fs/stage.go). Once the call has read the file, a
+// replacement makes it conflict.
 func (h *Host) checkCurrent(name string, a *fs.Attr) error {
 	w := &h.whole
 	_, isEventFile := h.inputs.eventInos[name]
-	if len(w.stages.Upstream) == 0 || w.current[a.Ino] || isEventFile || !a.IsRegular() {
+	isConcerned := (a.IsRegular() && !isEventFile) || (a.IsDir() && w.hasUnit)
+	if len(w.stages.Upstream) == 0 || w.current[a.Ino] || !isConcerned {
 		return nil
 	}
 

@@ -18,7 +18,8 @@ func newFunctionDismiss() *cobra.Command {
 		Short: "End the alarm about a file, or the warning that a function rejects or discards its files",
 		Long: `With files, accept that these stay without their results. A rejected, failed, missing or unknown
 file then counts as skipped, until it arrives again. The file itself does not change. FILE is its
-present path, or the one to which it was sent.
+present path, or the one to which it was sent. It may also be a folder whose marker has not come. A
+unit around that folder then no longer waits for it.
 
 Without files, end the warning that a function has rejected its last three files. The files stay
 rejected, and three further rejections in a row warn again. The warning also ends when a file

@@ -164,6 +164,8 @@ func (r *request) describe(from *admin.Outcome, own bool) fileOutcome {
 		o.Note = "It waits for an earlier stage to finish."
 	case w.Cause == wait.FailedStage && w.Detail == string(fs.FileSkipped) && r.mayName(w.Path, from, false):
 		o.Note = "It waits until " + w.Path + " is deleted, which was made from an earlier delivery."
+	case w.Cause == wait.FailedStage && w.Detail == string(fs.FileUnknown) && r.mayName(w.Path, from, false):
+		o.Note = "It waits for " + inFolder(w.Path) + ", which is not complete."
 	case w.Cause == wait.FailedStage && r.mayName(w.Path, from, false):
 		o.Note = "It waits for " + inFolder(w.Path) + ", which could not be processed."
 	case w.Cause == wait.FailedStage:

@@ -40,6 +40,9 @@ func (h *fileHandlers) dismissFile(ctx context.Context, q admin.DismissRequest) 
 	switch {
 	case err != nil:
 		return admin.Outcome{}, err
+	case first == nil && h.isFolderForMarker(ctx, &f.trigger, p):
+		_, err := h.triggers.propose(ctx, &fs.SetTrigger{Name: q.Trigger, Dismiss: true, File: p})
+		return admin.Outcome{Path: p, Folder: true, Function: q.Trigger, State: fs.FileWaiting}, err
 	case first == nil:
 		return admin.Outcome{}, fs.Errorf("dismiss", fs.KindNotFound, p,
 			"%s has no record of a file at this path; see `%s`", q.Trigger, admin.CommandLine("function", "files", q.Trigger))
@@ -56,6 +59,13 @@ func (h *fileHandlers) dismissFile(ctx context.Context, q admin.DismissRequest) 
 		o, err = h.outcomeOf(ctx, f, p)
 	}
 	return admin.OutcomeOf(first), err
+}
+
+// isFolderForMarker reports whether a path is a folder, and the function needs the folders of its
+// markers. Such a folder has no outcome until its marker comes.
+func (h *fileHandlers) isFolderForMarker(ctx context.Context, t *fs.Trigger, p string) bool {
+	a, err := h.triggers.files.Resolve(ctx, p, false)
+	return err == nil && a.IsDir() && slices.ContainsFunc(t.On, func(on fs.Match) bool { return slices.Contains(on.Needs, ".") })
 }
 
 // isSameAlarm reports whether one command dismisses two outcomes. The versions that were lost at a

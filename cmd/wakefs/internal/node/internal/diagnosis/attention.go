@@ -157,6 +157,9 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 	case w.Cause == wait.FailedStage && w.Detail == string(fs.FileSkipped):
 		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
 			"delete that result, or send its part again; for all that wait, run", "function", "waiting", f.Name)
+	case w.Cause == wait.FailedStage && w.Detail == string(fs.FileUnknown):
+		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
+			"send what is missing, or go on without it by", "function", "dismiss", w.Function, w.Path)
 	case w.Cause == wait.FailedStage:
 		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
 			"correct that file, run it again or dismiss it; for all that wait, run", "function", "waiting", f.Name)
