@@ -446,7 +446,16 @@ func TestQuietFolderFindsItsSourcesByOrigins(t *testing.T) {
 			[][2]string{{"b", "x bad"}, {"a", "x 1"}, {"c", "y 3"}}, nil, []string{"3", "12"},
 		},
 		"an inbox of archives": {
-			[][2]string{{"b", "x bad"}, {"a", "y 3 4"}}, []string{"34"}, []string{"34", "2"},
+			[][2]string{{"x.zip", "x bad"}, {"y.zip", "y 3 4"}}, []string{"34"}, []string{"34", "2"},
+		},
+		"several results for each file of an inbox": {
+			[][2]string{{"b", "x bad"}, {"a", "x 3 4"}}, nil, []string{"342"},
+		},
+		"subfolders that are flattened": {
+			[][2]string{{"may/t/b", "x bad"}, {"may/s/a", "x 1"}, {"june/s/a", "y 3"}}, []string{"3"}, []string{"3", "12"},
+		},
+		"deliveries in the folder of a year": {
+			[][2]string{{"2027/x/b", "x bad"}, {"2027/x/a", "x 1"}, {"2027/y/a", "y 3"}}, []string{"3"}, []string{"3", "12"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

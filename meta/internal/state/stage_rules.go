@@ -315,7 +315,8 @@ func (s *stageSearch) findParts(reader fs.InvocationID) (err error) {
 		s.parts = append(s.parts, w.matePath(w.needs[i], head.Path))
 	}
 	if head.IsFolderArrival() || w.needsFolder {
-		s.folder, s.sources = unit.Path, s.sourcesOf(reader)
+		s.folder = unit.Path
+		s.sources = s.sourcesOf(reader)
 	}
 	return nil
 }

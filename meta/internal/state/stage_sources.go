@@ -6,11 +6,14 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	pathglob "github.com/wakefs/wakefs/fs/glob"
 )
 
 // A folder of results is not complete while its sources are being converted. A failed call has left
 // no result, so only the origins of the other results tell where those sources are. For each
-// function in their descent, that is the folder which has all its sources.
+// function in their descent, that is the folder which has all its sources. The origins cannot tell
+// whether the files further away belong to other deliveries. So the unit waits for those too, up to
+// the delivery's folder in the inbox, unless it has the name of a nearer folder or of its archive.
 
 // A feed has the sources from which one function has fed a unit.
 type feed struct {
@@ -23,6 +26,7 @@ type feed struct {
 
 // unitSources is what the origins in the folder of one event have shown.
 type unitSources struct {
+	name      string // of the unit's folder
 	feeds     []feed
 	hasMarker bool
 	complete  bool // all files were examined
@@ -50,7 +54,7 @@ func (s *stageSearch) sourcesOf(id fs.InvocationID) *unitSources {
 		})
 		x.liveSources = len(x.sources)
 	}
-	x.sources[id] = &unitSources{hasMarker: !s.reader.Event.IsFolderArrival()}
+	x.sources[id] = &unitSources{name: baseOf(s.folder), hasMarker: !s.reader.Event.IsFolderArrival()}
 	return x.sources[id]
 }
 
@@ -103,7 +107,7 @@ func (s *stageSearch) addSources(line []fs.Ancestor, depth, results int) {
 				next.folder = dirOf(a.Path)
 			}
 		}
-		for i := 0; i < depth && depthOf(next.folder) > depthOf(next.inbox)+1; i++ {
+		for i := 0; depthOf(next.folder) > depthOf(next.inbox)+1 && (i < depth || !s.sources.isNamedAfter(next.folder)); i++ {
 			next.folder = dirOf(next.folder)
 		}
 		s.sources.add(next, results)
@@ -142,10 +146,13 @@ func (u *unitSources) add(next feed, results int) {
 }
 
 // isArchive reports whether one source is the whole delivery, so that the files beside it are other
-// deliveries. Without a marker that says so, that holds only directly in the inbox.
+// deliveries. Without a marker that says so, that holds only directly in the inbox, and for a folder
+// with the source's name.
 func (u *unitSources) isArchive(f *feed) bool {
-	return f.only != "" && (f.results > 1 || !u.complete) && (u.hasMarker || f.folder == f.inbox)
+	return f.only != "" && (f.results > 1 || !u.complete) && (u.hasMarker || f.folder == f.inbox && u.isNamedAfter(f.only))
 }
+
+func (u *unitSources) isNamedAfter(p string) bool { return pathglob.IsNamedAfter("/"+u.name, p) }
 
 // isInFolder reports whether an event has concerned a file in a folder of sources. u may be nil.
 func (u *unitSources) isInFolder(a *fs.Ancestor) bool {
