@@ -153,8 +153,8 @@ var allowed = map[string]string{
 	"triggers/examples/internal": "triggers/wake",
 	"triggers/hosttest":          "triggers/wake",
 	"triggers/install": `
-		fs fs/acl fs/client fs/funcapi triggers/command/overlay triggers/deploy triggers/deploy/registry
-		triggers/layout triggers/run/host triggers/script triggers/wake`,
+		fs fs/acl fs/client fs/funcapi triggers/command/overlay triggers/command/terminal triggers/deploy
+		triggers/deploy/registry triggers/layout triggers/run/host triggers/script triggers/wake`,
 	"triggers/internal/confine":      "",
 	"triggers/internal/filenames":    "",
 	"triggers/internal/memfs":        "fs fs/acl triggers/wake ./result",

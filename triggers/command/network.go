@@ -10,13 +10,6 @@ import (
 	"github.com/wakefs/wakefs/triggers/command/internal/sandboxinit"
 )
 
-// certificates are where the machine keeps the authorities that it trusts. On Red Hat's systems,
-// the first has links into the others, which also hold the settings of TLS.
-var certificates = []string{
-	"/etc/ssl/certs", "/etc/pki/ca-trust", "/etc/pki/tls/certs", "/etc/pki/tls/cert.pem",
-	"/etc/pki/tls/openssl.cnf", "/etc/crypto-policies",
-}
-
 var (
 	localhost = netip.MustParseAddr("127.0.0.1")
 	// The addresses of names follow this one.

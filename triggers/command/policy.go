@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/triggers/command/internal/sandboxinit"
+	"github.com/wakefs/wakefs/triggers/command/terminal"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -20,15 +21,6 @@ const allowCommand = "`wakefs function allow NAME`"
 // searchPath is where programs are looked for, and the PATH that they get.
 var searchPath = []string{"/usr/local/bin", "/usr/bin", "/bin", "/usr/local/sbin", "/usr/sbin", "/sbin"}
 
-// systemPaths are the parts of the machine that every program can read. They are globs, and need
-// not match. Those in /etc are what Debian's builds of common programs need to start.
-var systemPaths = []string{
-	"/usr", "/bin", "/sbin", "/lib", "/lib64", "/sys/devices/system/cpu", "/var/cache/fontconfig",
-	"/etc/ld.so.cache", "/etc/alternatives", "/etc/fonts", "/etc/ImageMagick-*", "/etc/libreoffice",
-	"/etc/papersize", "/etc/mime.types", "/etc/java-*", "/etc/perl", "/var/lib/ghostscript", "/etc/R",
-	"/etc/texmf", "/var/lib/texmf", "/etc/ghostscript", "/etc/groff", "/etc/matplotlibrc", "/etc/xml",
-}
-
 // A Policy says which programs functions may run on a node, and what they see of the machine.
 type Policy struct {
 	Extras
@@ -37,7 +29,7 @@ type Policy struct {
 	Home string
 
 	programs map[string]string // the file for each name; empty to search for it
-	paths    []string          // in addition to systemPaths
+	paths    []string          // in addition to terminal.SystemPaths
 	declared Declared
 	targets  map[string]string // of those paths that a function has declared
 }
@@ -193,7 +185,7 @@ func executable(file string) bool {
 
 // shows reports whether programs can read a path of the machine.
 func (p *Policy) shows(path string) bool {
-	shown := slices.AppendSeq(slices.Concat(systemPaths, p.paths), maps.Values(p.targets))
+	shown := slices.AppendSeq(slices.Concat(terminal.SystemPaths, p.paths), maps.Values(p.targets))
 	return slices.ContainsFunc(shown, func(dir string) bool { return script.Within(path, dir) })
 }
 
@@ -250,9 +242,9 @@ func resolved(path string) string {
 func (p *Policy) binds(tcp bool) []sandboxinit.Bind {
 	paths := slices.Clone(p.paths)
 	if tcp {
-		paths = append(slices.DeleteFunc(paths, func(at string) bool { return at == "/etc/hosts" }), certificates...)
+		paths = append(slices.DeleteFunc(paths, func(at string) bool { return at == "/etc/hosts" }), terminal.Certificates...)
 	}
-	for _, glob := range systemPaths {
+	for _, glob := range terminal.SystemPaths {
 		found, _ := filepath.Glob(glob) // the patterns are valid
 		paths = append(paths, found...)
 	}
@@ -271,7 +263,7 @@ func (p *Policy) binds(tcp bool) []sandboxinit.Bind {
 
 // bind returns how a sandbox gets a path, if that exists.
 func (p *Policy) bind(at string) (b sandboxinit.Bind, exists bool) {
-	if slices.Contains(systemPaths, at) && filepath.Dir(at) == "/" {
+	if slices.Contains(terminal.SystemPaths, at) && filepath.Dir(at) == "/" {
 		if target, err := os.Readlink(at); err == nil {
 			return sandboxinit.Bind{Path: at, Link: target}, true
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/command/overlay"
+	"github.com/wakefs/wakefs/triggers/command/terminal"
 	"github.com/wakefs/wakefs/triggers/run/host"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -47,8 +48,8 @@ func keptState(v *view, r *host.Resolver, p *Plan) (warnings []string) {
 
 	state := p.Params[i].Value
 	journal := readJournal(v, r, state)
-	before, _ := overlay.Originals(p.Before)
-	now, kept := overlay.Originals(p.Files)
+	before, _ := terminal.Originals(p.Before)
+	now, kept := terminal.Originals(p.Files)
 	isWithheld := func(key string) bool { return journal.Withholds(key, kept) }
 
 	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(now))

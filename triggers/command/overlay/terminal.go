@@ -16,7 +16,7 @@ const (
 	// not the folder of the results itself, so that the guards can tell how a file was reached.
 	ResultsDir = "/.results"
 	// HomeDir is a lasting home folder. The state keeps it under the same name.
-	HomeDir = "/.home"
+	HomeDir = "/" + terminal.HomeInState
 )
 
 // A Terminal has the two folders in which a command line has worked.
