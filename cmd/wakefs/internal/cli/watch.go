@@ -15,6 +15,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 func newWatch() *cobra.Command {
@@ -25,7 +26,7 @@ func newWatch() *cobra.Command {
 		Long: `Print file events from the whole cluster, including changes by functions and other machines,
 which inotify does not see. Globs are as in //wake:on, from the root of the file system; the
 default is /**. To process files, use --on ready: it reports a file as "arrive" once it is whole,
-and leaves out temporary names and files whose writer broke off.
+and leaves out temporary names and files whose writer broke off. That is the default with --exec.
 
 With --name the watch is durable: events are retained for the next watch of that name until they
 have been printed or their command has succeeded. Each run sets its globs and --on anew, so repeat
@@ -53,8 +54,8 @@ below --mount.`,
 		Example: `  wakefs watch
   wakefs watch '/in/**/*.csv' --json
   wakefs watch --node box:7400 --mount /mnt/wakefs --exec 'echo "$WAKEFS_FILE"'
-  wakefs watch '/in/**' --on ready --name backup --exec 'rsync "$WAKEFS_FILE" backup:in/'
-  wakefs watch '/video/*.mov' --on ready --name mp4 --attempts 3 --exec 'ffmpeg -y -i "$WAKEFS_FILE" "${WAKEFS_FILE%.mov}.mp4"'`,
+  wakefs watch '/in/**' --name backup --exec 'rsync "$WAKEFS_FILE" backup:in/'
+  wakefs watch '/video/*.mov' --name mp4 --attempts 3 --exec 'ffmpeg -y -i "$WAKEFS_FILE" "${WAKEFS_FILE%.mov}.mp4"'`,
 		Args: watchArgs,
 		RunE: func(cmd *cobra.Command, globs []string) error {
 			if list {
@@ -66,6 +67,9 @@ below --mount.`,
 			w.q.Globs = globs
 			if len(globs) == 0 {
 				w.q.Globs = []string{"/**"}
+			}
+			if w.command != "" && !cmd.Flags().Changed("on") {
+				w.q.Events, w.onlyWhole = script.Ready, true
 			}
 			w.out, w.errs = cmd.OutOrStdout(), cmd.ErrOrStderr()
 			w.q.Keep = w.q.Name != ""
@@ -85,7 +89,7 @@ below --mount.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&w.q.Events, "on", "arrive,create,rename,remove,attrib",
-		"events, as in //wake:on; ready is for whole files, and folder adds the files in a moved folder")
+		"events, as in //wake:on; ready, the default with --exec, is for whole files, and folder adds the files in a moved folder")
 	f.StringVar(&w.q.Name, "name", "", "make the watch durable under this name")
 	f.BoolVar(&list, "list", false, `the same as "wakefs watch list"`)
 	f.BoolVar(&forget, "forget", false, `with --name: the same as "wakefs watch remove"`)

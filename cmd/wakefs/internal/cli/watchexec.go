@@ -43,6 +43,11 @@ var errHoldLost = errors.New("the watch was released or removed")
 
 // exec makes one attempt at an event that came with a. It returns 1 if the event has ended.
 func (w *watcher) exec(ctx context.Context, e *funcapi.WatchEvent, a *watchAnswer) (ended int, err error) {
+	if w.onlyWhole && e.Type != fs.EventArrive.String() { // queued under an earlier --on
+		w.say("skipped %s %s: without --on, --exec runs only on whole files", e.Type, readable(e.Path))
+		w.q.Done = append(w.q.Done, e.ID)
+		return 1, nil
+	}
 	if err := w.checkMount(ctx, a.mount); err != nil {
 		return 0, err
 	}

@@ -30,6 +30,8 @@ type watcher struct {
 	out      io.Writer
 	errs     io.Writer
 
+	onlyWhole bool // --exec has chosen the events, in place of --on
+
 	hold     hold
 	failed   *funcapi.WatchFailure // an attempt that the leader has yet to confirm
 	last     funcapi.WatchFailure  // the latest failed attempt, for a leader that counts none
