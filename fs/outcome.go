@@ -82,7 +82,8 @@ type Outcome struct {
 	Reason  string       // of a rejection
 	// WroteNothing says that the call changed no file. Release 0.9.0 did not record that.
 	WroteNothing bool
-	// SentTo is the path from which the call has moved a rejected file out of the rules, or "".
+	// SentTo is the path from which the call has moved a rejected or done file out of the rules, or
+	// "". A done file has none once a later file has been sent there.
 	SentTo string
 	// Superseded says that a later file has since been sent to that path, or to the one from which
 	// an undone call had taken the file.

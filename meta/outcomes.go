@@ -59,7 +59,7 @@ func (n *Node) AsideOf(ctx context.Context, folder string) (list []string, err e
 	return list, err
 }
 
-// WayBack returns the moves that send a rejected file again; see state.WayBack. Further errors:
+// WayBack returns the moves that send a file again; see state.WayBack. Further errors:
 // KindNotLeader, KindUnavailable.
 func (n *Node) WayBack(o *fs.Outcome) ([]fs.Op, error) {
 	return readAccepted(n, func(r kv.Reader) ([]fs.Op, error) { return state.WayBack(r, o) })

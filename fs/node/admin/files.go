@@ -70,7 +70,7 @@ type Outcome struct {
 	Version string    `json:"version,omitempty"` // how the version of the function began in that call
 	Running bool      `json:"running,omitempty"` // it waits, and its call is under way
 
-	// SentTo is the path from which its call has moved a rejected file out of the rules.
+	// SentTo is the path from which its call has moved a rejected or done file out of the rules.
 	SentTo string `json:"sent_to,omitempty"`
 	// Superseded says that a later file has since been sent to that path.
 	Superseded bool `json:"superseded,omitempty"`

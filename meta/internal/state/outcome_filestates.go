@@ -325,6 +325,8 @@ func (o *outcome) describeCall(to *fs.Outcome) {
 func (o *outcome) describeOutside(to *fs.Outcome, isAside bool) {
 	o.describe(to)
 	switch {
+	case to.State == fs.FileDone && isAside && o.marks&markSuperseded == 0:
+		to.SentTo = o.sentTo
 	case to.State != fs.FileRejected:
 	case isAside:
 		to.SentTo, to.Superseded = o.sentTo, o.marks&markSuperseded != 0

@@ -61,7 +61,7 @@ func auditedFunction(r kv.Reader, trigger string) (*audited, error) {
 	return &list[0], nil
 }
 
-// WayBack returns the renames that put a rejected file, with the other parts of its unit, where it
+// WayBack returns the renames that put a file that is aside, with the rest of its unit, where it
 // was sent, and the removal of the file with its reason. It returns none if that place is not
 // known, if a later file has been sent there, or if the unit would not arrive there as a whole.
 func WayBack(r kv.Reader, o *fs.Outcome) (ops []fs.Op, err error) {
