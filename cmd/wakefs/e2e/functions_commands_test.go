@@ -145,7 +145,7 @@ func TestRunOverReachesEachName(t *testing.T) {
 	n.ok("function", "disable", "upper")
 	n.write("inbox/c.txt", "moved")
 	mustMove(t, n.path("inbox"), n.path("old/moved"))
-	n.ok("function", "run", "upper", "--over", "/old/**")
+	n.ok("function", "run", "upper", "--over", "/old/**", "--outside-rules")
 	n.ok("function", "enable", "upper")
 	n.expect("outbox/a.txt", "LINKED")
 	n.expect("outbox/b.txt", "LINKED")
@@ -163,7 +163,7 @@ func TestRunOver(t *testing.T) {
 		}
 	}
 	n.write("old/0/no.csv", "x")
-	n.deploy("upper", "//wake:overwrite /out\n"+strings.ReplaceAll(upperScript, "/outbox/", "/out/"))
+	n.deploy("upper", "//wake:overwrite /out\n"+strings.NewReplacer("/outbox/", "/out/", "/inbox/", "/old/").Replace(upperScript))
 	n.ok("function", "disable", "upper")
 	dry := n.ok("function", "run", "upper", "--over", "/old/**/*.txt", "--dry-run")
 	if !strings.Contains(dry, "/old/0/0.txt\n") || strings.Contains(dry, "no.csv") ||
@@ -173,7 +173,7 @@ func TestRunOver(t *testing.T) {
 	if r := n.triggers()["upper"]; r.Queued != 0 {
 		t.Errorf("a dry run has queued something: %+v", r)
 	}
-	const warning = `warning: no rule of upper matches "/old/0/0.txt" and 50 more`
+	const warning = `no rule of upper matches "/old/0/no.csv"; such files are left out`
 	if _, stderr, _ := n.run("function", "run", "upper", "--over", "/old/0/*", "--dry-run"); !strings.HasPrefix(stderr, warning) {
 		t.Errorf("a run outside the rule: %s", stderr)
 	}
@@ -218,7 +218,7 @@ func TestRunOver(t *testing.T) {
 		t.Errorf("since tomorrow: %+v", r)
 	}
 	n.write("old/new.txt", "x")
-	if r := run("/old/**/*.txt", "--since", version[:10]); r.Matched != folders*files+1 || r.Waiting != folders*files {
+	if r := run("/old/**/*.txt", "--since", version[:10]); r.Matched != folders*files+1 || r.Waiting != r.Matched {
 		t.Errorf("since the version, for which all others wait: %+v", r)
 	}
 	if _, stderr, code := n.run("function", "run", "upper", "--over", "/old/*", "--since", "0123abcd"); code != exitFailed ||
@@ -561,7 +561,7 @@ func TestRunSkipsExcludedFiles(t *testing.T) {
 	for glob, want := range map[string]string{
 		"/photos/**": "/photos/a.txt", "/photos/thumbs/a.txt": "/photos/thumbs/a.txt",
 	} {
-		if out := n.ok("function", "run", "upper", "--over", glob, "--dry-run"); !strings.Contains(out, want+"\n") ||
+		if out := n.ok("function", "run", "upper", "--over", glob, "--outside-rules", "--dry-run"); !strings.Contains(out, want+"\n") ||
 			!strings.Contains(out, "1 file;") {
 			t.Errorf("over %s: %s", glob, out)
 		}

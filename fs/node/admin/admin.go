@@ -425,6 +425,10 @@ type RunRequest struct {
 	// with DryRun: call the function and discard its changes
 	Effects bool `json:"effects,omitempty"`
 	Now     bool `json:"now,omitempty"` // Over matches one file, which is to be the next
+	// OutsideRules lets Over select files that no rule of the function matches. Now implies it.
+	OutsideRules bool `json:"outside_rules,omitempty"`
+	// Due is the time for which a run without files stands, in ns. 0 is the present.
+	Due int64 `json:"due,omitempty"`
 }
 
 // RunReport holds the progress of a backfill.
@@ -444,7 +448,8 @@ type RunReport struct {
 	Left      uint64 `json:"left,omitempty"`
 	FirstLeft string `json:"first_left,omitempty"`
 
-	// matched files that no rule of the function matches, and the first of them
+	// OutsideRules counts the files of the glob that no rule of the function matches. They are
+	// among Matched only if the request has asked for them.
 	OutsideRules      uint64 `json:"outside_rules,omitempty"`
 	FirstOutsideRules string `json:"first_outside_rules,omitempty"`
 

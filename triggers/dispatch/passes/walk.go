@@ -25,6 +25,8 @@ type Selection struct {
 	Scheduled bool   `json:"scheduled,omitempty"`
 	After     string `json:"after,omitempty"` // only files after this path
 	Since     int64  `json:"since,omitempty"` // only files changed at or after this time, in ns
+	// InRules leaves out the files that no rule selects. Release 0.10.0 had no such passes.
+	InRules bool `json:"in_rules,omitempty"`
 }
 
 // Scheduled returns the Selection of a function's schedule, if that has globs.
@@ -59,8 +61,11 @@ func (s *Selection) matches(t *fs.Trigger, p string) bool {
 		rule := registry.PassRule(t)
 		return rule != nil && anyMatches(rule.Globs, p) && !anyMatches(rule.Not, p)
 	}
-	return doublestar.MatchUnvalidated(s.Over, p) && (p == s.Over || !excluded(t, p))
+	return doublestar.MatchUnvalidated(s.Over, p) && (p == s.Over || !excluded(t, p)) && (!s.InRules || WithinRules(t, p))
 }
+
+// WithinRules reports whether one of the trigger's rules selects a file, for events of any type.
+func WithinRules(t *fs.Trigger, p string) bool { return registry.Selects(t, &fs.Event{Path: p}) }
 
 // An Entry is a name that a walk has seen.
 type Entry struct {

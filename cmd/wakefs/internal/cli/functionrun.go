@@ -20,7 +20,7 @@ import (
 
 func newTriggerRun() *cobra.Command {
 	var q admin.RunRequest
-	var since, version string
+	var since, version, due string
 	var states []string
 	var asJSON, missing bool
 	cmd := &cobra.Command{
@@ -32,20 +32,20 @@ skipped. The pass outlasts this command and a restart; "function list" shows its
 "function cancel --over" ends it.
 
 With --state, it runs only the files that "function files" lists in those states. --over and
---version then narrow these. A rejected file that its call has moved aside, as with --failed, is
+--version then narrow these. A file that its call has moved aside, as with --failed or --done, is
 moved back to where it was sent. --missing is --state missing, and never runs a file that may have
 been handled.
 
 With --now, one file becomes the function's next, whatever else waits.
 
-The glob replaces those of the function's rules. There is a warning if it selects files that they do
-not match; --dry-run gives it before anything is queued.
+--over takes only files that one of the function's rules matches, unless you add --outside-rules.
 
 Files that are hidden from the function's owner are skipped. So are those that a rule excludes with
-"!", unless you name the exact file.
+"!", unless you name the exact file with --outside-rules or --now.
 
-Without --over, a scheduled function runs once, as if it were due.`,
+Without --over, a scheduled function runs once, as if it were due now, or at the time of --due.`,
 		Example: `  wakefs function run tidy
+  wakefs function run report --due '2026-01-30 23:00'
   wakefs function run thumbnail --over '/photos/**' --dry-run --effects
   wakefs function run thumbnail --over '/photos/**' --since 24h
   wakefs function run thumbnail --over '/photos/**' --since 1f0c36d2
@@ -73,8 +73,8 @@ Without --over, a scheduled function runs once, as if it were due.`,
 				states = append(states, string(fs.FileMissing))
 			}
 			if len(states) > 0 || version != "" || cmd.Flags().Changed("state") {
-				if q.Now || since != "" || q.After != "" {
-					return usagef("--state, --missing and --version cannot be combined with --now, --since or --after")
+				if q.Now || q.OutsideRules || since != "" || due != "" || q.After != "" {
+					return usagef("--state, --missing and --version cannot be combined with --now, --outside-rules, --since, --due or --after")
 				}
 				return runByState(cmd, q, states, version, asJSON)
 			}
@@ -87,9 +87,16 @@ Without --over, a scheduled function runs once, as if it were due.`,
 					return usagef("--since %s: give a date (2026-01-31), a time (2026-01-31T12:00:00Z), an age (24h) or a version (see `wakefs function history %s`)", since, q.Trigger)
 				}
 			}
+			if cmd.Flags().Changed("due") {
+				t, ok := parseSince(due, time.Now())
+				q.Due = t.UnixNano()
+				if !ok || q.Due <= 0 || !t.Equal(time.Unix(0, q.Due)) {
+					return usagef("--due %s: give a date (2026-01-31), a time (2026-01-31T23:00:00Z) or an age (24h)", due)
+				}
+			}
 			byHand := q.Over == ""
 			if byHand {
-				if since != "" || q.After != "" {
+				if since != "" || q.After != "" || q.OutsideRules {
 					return usagef("--over is missing: say which files, as in --over '/photos/**'")
 				}
 				if err := checkScheduled(cmd.Context(), q.Trigger); err != nil {
@@ -97,7 +104,6 @@ Without --over, a scheduled function runs once, as if it were due.`,
 				}
 			}
 			last, err := runOver(cmd.Context(), cmd.OutOrStdout(), admin.RunFunction, q, &q, asJSON || byHand && !q.Effects)
-			warnOutsideRules(cmd.ErrOrStderr(), &last, &q)
 			if err != nil {
 				if last.Last != "" && !byHand {
 					err = fmt.Errorf("%w\n%d files are queued; resume with: wakefs function run %s --over '%s' --after '%s'",
@@ -106,6 +112,9 @@ Without --over, a scheduled function runs once, as if it were due.`,
 				if advice := mountpoint.PathHint(q.Over); q.Now && advice != "" {
 					err = fmt.Errorf("%w\n%s", err, advice)
 				}
+				return err
+			}
+			if err := reportOutsideRules(cmd.ErrOrStderr(), &last, &q); err != nil {
 				return err
 			}
 			warnOfScripts(cmd, q.Trigger)
@@ -131,6 +140,8 @@ Without --over, a scheduled function runs once, as if it were due.`,
 		"which files: a glob of absolute paths, ** crosses directories; required without --state or a schedule")
 	f.StringVar(&since, "since", "",
 		"only files changed since: a date, a time (RFC 3339), an age such as 24h; or a version, for the files it may have handled")
+	f.BoolVar(&q.OutsideRules, "outside-rules", false, "with --over: also the files that no rule of the function matches")
+	f.StringVar(&due, "due", "", "for a scheduled function: the earlier time for which it runs, as a date, a time or an age")
 	f.StringVar(&q.After, "after", "", "start after this path")
 	f.StringSliceVar(&states, "state", nil, "only the files in these states: rejected, failed, missing, unknown, skipped or done")
 	f.StringVar(&version, "version", "", "with --state: only the files whose last call this version has made")
@@ -152,25 +163,26 @@ func checkScheduled(ctx context.Context, name string) error {
 	return err
 }
 
-// warnOutsideRules warns of the files of a run for which the function would not have woken.
-func warnOutsideRules(out io.Writer, r *admin.RunReport, q *admin.RunRequest) {
-	if r.OutsideRules == 0 {
-		return
+// reportOutsideRules names the files of a run for which the function would not have woken. It is an
+// error if the run has left out all files for that reason.
+func reportOutsideRules(out io.Writer, r *admin.RunReport, q *admin.RunRequest) error {
+	if r.OutsideRules == 0 || q.OutsideRules {
+		return nil
 	}
 
-	files := fmt.Sprintf("%q", r.FirstOutsideRules)
+	text := fmt.Sprintf("no rule of %s matches %q", readable(q.Trigger), r.FirstOutsideRules)
 	if r.OutsideRules > 1 {
-		files += fmt.Sprintf(" and %d more", r.OutsideRules-1)
+		text += fmt.Sprintf(" and %d more", r.OutsideRules-1)
 	}
-	fmt.Fprintf(out, "warning: no rule of %s matches %s, but --over replaces the rules' globs\n", readable(q.Trigger), files)
-	if q.DryRun {
-		fmt.Fprintf(out, "to leave such files out, give --over a glob from `%s`\n", admin.CommandLine("function", "show", q.Trigger))
-		return
+	switch {
+	case q.Now:
+		fmt.Fprintf(out, "warning: %s\n", text)
+	case r.Matched == 0:
+		return fmt.Errorf("%s, so nothing was queued; to run it on such files, add --outside-rules", text)
+	default:
+		fmt.Fprintf(out, "%s; such files are left out, unless you add --outside-rules\n", text)
 	}
-	if !q.Now {
-		fmt.Fprintf(out, "if that is a mistake, stop it with `%s`\n",
-			admin.CommandLine("function", "cancel", q.Trigger, "--over", q.Over))
-	}
+	return nil
 }
 
 // printRunByHand prints the outcome of a run without files.

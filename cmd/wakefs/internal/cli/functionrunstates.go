@@ -54,7 +54,7 @@ func printRunByState(out io.Writer, r *admin.RunReport, q *admin.StateRunRequest
 		if q.DryRun {
 			verb = "would be moved"
 		}
-		fmt.Fprintf(out, "each rejected file that was put aside %s back to where it was sent: %s\n",
+		fmt.Fprintf(out, "each file that was put aside %s back to where it was sent: %s\n",
 			verb, plural(int(r.MovedBack), "file", "files"))
 	}
 	if r.Left > 0 {

@@ -159,15 +159,19 @@ func runOver(r *request) (reply, error) {
 		})
 	}
 	if r.confirmed() {
-		return done(ask.Back, "Queued "+count(last.Queued, "event")+".", ask.Command), err
+		text := "Queued " + count(last.Queued, "event") + "."
+		if last.OutsideRules > 0 {
+			text += " Files that no rule of the function matches are left out."
+		}
+		return done(ask.Back, text, ask.Command), err
 	}
 	if q.Over == "" {
 		ask.Text = []string{"This calls the function once, as its schedule would."}
 	} else if q.DryRun {
 		ask.Text = append(ask.Text, fmt.Sprintf("%s matches %s.", q.Over, count(last.Matched, "file")))
 		if last.OutsideRules > 0 {
-			ask.Text = append(ask.Text, fmt.Sprintf("Warning: no rule of the function matches %d of them, such as %s.",
-				last.OutsideRules, clip(200, last.FirstOutsideRules)))
+			ask.Text = append(ask.Text, fmt.Sprintf("That leaves out %s that no rule of the function matches, such as %s.",
+				count(last.OutsideRules, "file"), clip(200, last.FirstOutsideRules)))
 		}
 	}
 	return r.ask("Run "+f.Name+"?", ask), err

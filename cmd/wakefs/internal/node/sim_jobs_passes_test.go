@@ -69,7 +69,7 @@ func (w *workshop) beginPasses(o operator) {
 	w.begin(admin.RunRequest{Trigger: "nightly"})
 
 	w.setDisabled(o, "mark", true)
-	w.begin(admin.RunRequest{Trigger: "mark", Over: "/old/*/*.dat"})
+	w.begin(admin.RunRequest{Trigger: "mark", Over: "/old/*/*.dat", OutsideRules: true})
 	w.begin(admin.RunRequest{Trigger: "mark", Over: urgent, Now: true})
 	w.setDisabled(o, "mark", false)
 }
@@ -175,7 +175,7 @@ func (w *workshop) rushPastBackfill(o operator) {
 		w.upload(o.rng, fmt.Sprint("/late/late", i))
 	}
 
-	w.begin(admin.RunRequest{Trigger: w.nameOf("mark"), Over: "/late/*"})
+	w.begin(admin.RunRequest{Trigger: w.nameOf("mark"), Over: "/late/*", OutsideRules: true})
 	w.awaitIdle(o)
 	ask[any](o, string(admin.CancelPasses), admin.CancelPassesRequest{Trigger: w.nameOf("mark")})
 	w.upload(o.rng, "/new/"+rushed)

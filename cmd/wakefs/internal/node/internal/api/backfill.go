@@ -59,8 +59,11 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 		return err
 	}
 	switch scheduled, isPass := passes.Scheduled(&t); {
+	case b.q.Due != 0 && (isPass || b.q.Over != ""):
+		err = fs.Errorf("run", fs.KindInvalid, t.Name, "a run over files has no due time; omit --due")
 	case b.q.Over != "":
-		err = b.runGlob(ctx, passes.Selection{Over: b.q.Over, After: b.q.After, Since: b.q.Since})
+		inRules := !b.q.OutsideRules && !b.q.Now
+		err = b.runGlob(ctx, passes.Selection{Over: b.q.Over, After: b.q.After, Since: b.q.Since, InRules: inRules})
 	case isPass && b.q.DryRun:
 		err = b.runGlob(ctx, scheduled)
 	default:
@@ -95,7 +98,7 @@ func filesOf(t *fs.Trigger, over string) string {
 		return strings.HasSuffix(glob, "/") && doublestar.MatchUnvalidated(glob, over+"/")
 	}
 	isFolder := slices.ContainsFunc(t.On, func(on fs.Match) bool { return slices.ContainsFunc(on.Globs, namesFolder) })
-	if isFolder && !withinRules(t, over) && !strings.HasSuffix(over, "/") && !strings.HasSuffix(over, "**") {
+	if isFolder && !passes.WithinRules(t, over) && !strings.HasSuffix(over, "/") && !strings.HasSuffix(over, "**") {
 		over += "/"
 	}
 	return script.FilesOf(over)
@@ -107,11 +110,15 @@ func (b *backfill) runOnce(ctx context.Context) error {
 		return fs.Errorf("run", fs.KindInvalid, b.t.Name, "the function has no schedule: specify the files to run it on")
 	}
 
-	event := fs.Event{Type: fs.EventEvery, Time: b.h.clock()}
+	if b.q.Due > b.h.clock() {
+		return fs.Errorf("run", fs.KindInvalid, b.t.Name, "the time of --due has not come yet; name an earlier one")
+	}
+
+	event := fs.Event{Type: fs.EventEvery, Time: cmp.Or(b.q.Due, b.h.clock())}
 	if err := b.note(ctx, event); err != nil || b.q.DryRun {
 		return err
 	}
-	if b.waiting[keyOf(&event)] {
+	if b.q.Due == 0 && b.waiting[keyOf(&event)] { // a waiting run does not stand for another time
 		b.r.Waiting = 1
 		return nil
 	}
@@ -140,9 +147,16 @@ func (b *backfill) runGlob(ctx context.Context, selection passes.Selection) erro
 	plan := passes.Plan{Selection: selection}
 	var last fs.Event
 	units, lastUnit := uint64(0), ""
-	for e, err := range passes.Walk(ctx, b.h.session, b.h.clock, b.t, selection) {
+	whole := selection
+	whole.InRules = false // to count the files that are left out
+	for e, err := range passes.Walk(ctx, b.h.session, b.h.clock, b.t, whole) {
 		if err != nil {
 			return err
+		}
+		if e.Selected && !selection.Scheduled && !passes.WithinRules(b.t, e.Path) {
+			b.r.OutsideRules++
+			b.r.FirstOutsideRules = cmp.Or(b.r.FirstOutsideRules, e.Path)
+			e.Selected = !selection.InRules
 		}
 		if plan.Count(&e) {
 			last = e.Arrival(b.h.clock())
@@ -237,14 +251,6 @@ type backfill struct {
 	reported uint64 // Scanned at the last report
 }
 
-// withinRules reports whether one of the trigger's rules selects p, for events of any type.
-func withinRules(t *fs.Trigger, p string) bool {
-	match := func(glob string) bool { return doublestar.MatchUnvalidated(script.FilesOf(glob), p) }
-	return slices.ContainsFunc(t.On, func(on fs.Match) bool {
-		return slices.ContainsFunc(on.Globs, match) && !slices.ContainsFunc(on.Not, match)
-	})
-}
-
 // visit counts a name, and shows a selected file if this is a dry run.
 func (b *backfill) visit(ctx context.Context, e *passes.Entry) error {
 	b.r.Scanned++
@@ -253,10 +259,6 @@ func (b *backfill) visit(ctx context.Context, e *passes.Entry) error {
 	}
 
 	if e.Selected {
-		if !withinRules(b.t, e.Path) {
-			b.r.OutsideRules++
-			b.r.FirstOutsideRules = cmp.Or(b.r.FirstOutsideRules, e.Path)
-		}
 		if err := b.note(ctx, e.Arrival(b.h.clock())); err != nil {
 			return err
 		}

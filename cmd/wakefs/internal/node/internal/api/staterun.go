@@ -199,8 +199,8 @@ func (m *stateRun) leave(o *fs.Outcome) {
 	m.r.Left++
 }
 
-// moveBack sends a rejected file again, as the function's owner. Its results may depend on its
-// path.
+// moveBack sends a file again that its call has put aside, as the function's owner. Its results may
+// depend on its path.
 func (m *stateRun) moveBack(ctx context.Context, o *fs.Outcome, unchanged fs.Pre, arrival fs.Event) error {
 	moves, err := m.files.meta.WayBack(o)
 	if err == nil && len(moves) > 0 && !m.q.DryRun {
@@ -219,6 +219,15 @@ func (m *stateRun) moveBack(ctx context.Context, o *fs.Outcome, unchanged fs.Pre
 		m.r.Queued++
 	}
 	m.r.MovedBack++
+
+	// The move's own arrival is skipped if the first call's effects add up. In the move's Tx, that
+	// arrival would supersede this one.
+	if o.State == fs.FileDone && !m.q.DryRun {
+		arrival.Path = o.SentTo
+		if _, err := m.h.propose(ctx, &fs.Enqueue{Trigger: m.t.Name, Event: arrival, UnlessFrom: o.Call + 1}); err != nil {
+			return err
+		}
+	}
 	return m.note(ctx, arrival)
 }
 
