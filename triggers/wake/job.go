@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // A Job is a command line that handles one file. `wakefs function new NAME -- COMMAND` writes a
@@ -38,6 +39,10 @@ type Job struct {
 	// RecordFormat is 2 if the Record has lines that the first format lacks. A node that cannot
 	// read them lacks this field too, and so refuses the function instead of failing its calls.
 	RecordFormat int
+
+	// DueZone is for a job that a schedule runs once, without a file. {due} is then the time for
+	// which the run was due, as in RFC 3339, in this time zone. An unknown zone stands for UTC.
+	DueZone string
 
 	// Stdout is the file that gets what the program prints. Without it, that goes to the log.
 	Stdout string
@@ -101,10 +106,10 @@ func (c *Context) RunJob(e Event, job Job) error {
 		job.Stdout = "{out}/{name}" + job.Printed
 	}
 
-	r := &jobRun{Job: job, c: c, file: e.Path, out: job.Out}
+	r := &jobRun{Job: job, c: c, file: e.Path, out: job.Out, due: e.Time}
 	r.stem = Stem(path.Base(e.Path), strings.TrimSuffix(job.Match, "/"))
 	if job.Subfolders != "flat" {
-		r.out = path.Join(job.Out, strings.TrimPrefix(path.Dir(e.Path)+"/", path.Clean(job.In)+"/"))
+		r.out = path.Join(job.Out, strings.TrimPrefix(path.Dir(e.Path)+"/", r.home()+"/"))
 	}
 
 	if err := r.askUnit(); err != nil {
@@ -151,6 +156,7 @@ func (r *jobRun) runAndCheck() error {
 type jobRun struct {
 	Job
 	c               *Context
+	due             time.Time
 	file, stem, out string
 	mates, sources  []string // see unitHost
 
@@ -161,6 +167,13 @@ type jobRun struct {
 }
 
 var jobPlaceholder = regexp.MustCompile(`[$\\]?\{[A-Za-z_]\w*\}`)
+
+func inZone(t time.Time, name string) time.Time {
+	if zone, err := time.LoadLocation(name); err == nil {
+		return t.In(zone)
+	}
+	return t.UTC()
+}
 
 // fill replaces the placeholders by paths of wakefs.
 func (r *jobRun) fill(word string) string { return r.replace(word, r.file, r.out) }
@@ -198,6 +211,10 @@ func (r *jobRun) replace(word, file, out string) string {
 			return r.stem
 		case "{out}":
 			return out
+		case "{due}":
+			if r.DueZone != "" {
+				return inZone(r.due, r.DueZone).Format(time.RFC3339)
+			}
 		}
 		return strings.TrimPrefix(found, `\`)
 	})
@@ -274,6 +291,10 @@ func (r *jobRun) checkReplaced(earlier []expectation, failure error) error {
 
 // namedSources returns the file, and the others in its folder that the arguments name.
 func (r *jobRun) namedSources() []string {
+	if r.file == "" {
+		return nil
+	}
+
 	from := []string{r.file}
 	for _, word := range r.Command[1:] {
 		i := max(strings.Index(word, "{dir}/"), strings.Index(word, "{file}."))
@@ -340,7 +361,7 @@ func (r *jobRun) run() error {
 	if slices.Contains(named, name) {
 		return Permanent(fmt.Errorf("what %s prints would replace its input %q; choose another --stdout", r.Command[0], name))
 	}
-	file, err := r.c.CreateFrom(name, cmd.From...)
+	file, err := r.create(name, cmd.From)
 	if err != nil {
 		return err
 	}
@@ -352,6 +373,14 @@ func (r *jobRun) run() error {
 		return r.c.Remove(name)
 	}
 	return r.narrow(name, cmd.From)
+}
+
+// create makes a result. That of a scheduled run has no source to get its permissions from.
+func (r *jobRun) create(name string, sources []string) (*Writer, error) {
+	if len(sources) == 0 {
+		return r.c.Create(name)
+	}
+	return r.c.CreateFrom(name, sources...)
 }
 
 // narrow closes a result to those who have lost access to its sources while the program ran. The
@@ -397,7 +426,7 @@ var namesFile = regexp.MustCompile(`\{(?:file|name|stem)\}`)
 
 // picksItsFile reports whether the command is called for each file, and is not told which.
 func (r *jobRun) picksItsFile() bool {
-	return len(r.mates) == 0 && !slices.ContainsFunc(slices.Concat(r.Command, r.Env), namesFile.MatchString)
+	return r.file != "" && len(r.mates) == 0 && !slices.ContainsFunc(slices.Concat(r.Command, r.Env), namesFile.MatchString)
 }
 
 // streamCounter passes data on and counts it.

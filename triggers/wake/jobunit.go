@@ -11,6 +11,10 @@ import (
 
 // askUnit sets r.mates and r.sources.
 func (r *jobRun) askUnit() (err error) {
+	if r.file == "" { // a schedule runs the job
+		return nil
+	}
+
 	file, err := r.c.begin("stat", r.file)
 	if err != nil {
 		return err
