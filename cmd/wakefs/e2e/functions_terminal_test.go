@@ -192,7 +192,7 @@ func TestSendersCodeDoesNotRun(t *testing.T) {
 func TestNothingIsLostUnnoticed(t *testing.T) {
 	n := startNode(t, allowRun(t, "bash")...)
 	for i, tt := range []struct{ script, flags, log string }{
-		{script: `mv "$1" /tmp/parked`, log: `has moved "/l0/a" to "/tmp/parked"`},
+		{script: `mv "$1" /tmp/park$(echo ed)`, log: `has moved "/l0/a" to "/tmp/parked"`},
 		{script: `mv "$1" ~`, flags: "--home temporary", log: `has moved "/l1/a" to "/tmp/a"`},
 		{script: `mv "$1" "$2"; exit 1`, log: "taken back with all its changes; to move such files away"},
 		{script: `cat ../etc/passwd; rm "$1"`, flags: "--home temporary", log: `it uses "../etc", above the folder`},

@@ -24,6 +24,8 @@ var notWithImage = [][2]string{
 	{"warm", "each call gets a new container"},
 	{"with", "a container gets nothing of this machine; put that into wakefs, and use --volume"},
 	{"without", "a container gets nothing of this machine"},
+	{"without-env", "a container gets nothing of this terminal"},
+	{"without-network", "a container has no network unless you name a --server"},
 	{"home", "the home folder is the image's; to keep a folder between calls, use --volume"},
 	{"run", "put the script into the image or into a volume, and write its command after --"},
 	{"like", "it is for a function in Go"},

@@ -81,7 +81,9 @@ With --allow, this also upgrades a function that was installed from the same sou
 your consent then covers all rights in the review.
 
 The folder of a command, from "function new", is first brought up to date with its script. It also
-replaces such a function that was copied into triggers, unless that was edited there.`,
+replaces such a function that was copied into triggers, unless that was edited there. If
+its data have changed and it has had no call yet, this asks, also with --yes: a run in the terminal
+may have written them. A file that "function new --with" names is deployed without a question.`,
 		Example: `  wakefs function install csv2json --name tables
   wakefs function install ./convert --allow
   wakefs function install https://example.com/orders.git --ref v1.2.0 --owner ada --set In=/shop`,
@@ -290,9 +292,15 @@ func (o *installation) finish(cmd *cobra.Command, plan *admin.Installed) error {
 // fetch puts the source's files into the request.
 func (o *installation) fetch(cmd *cobra.Command) error {
 	if o.source.IsFolder() && o.sha256 == "" {
+		if err := o.confirmData(cmd); err != nil {
+			return err
+		}
 		if err := refreshWrapped(cmd.ErrOrStderr(), o.source.Text); err != nil {
 			return err
 		}
+	}
+	if err := o.checkPublishing(); err != nil {
+		return err
 	}
 
 	p, err := o.source.Fetch(cmd.Context(), source.DefaultLimits)

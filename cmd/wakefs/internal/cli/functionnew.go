@@ -52,6 +52,9 @@ the files that those mention. A venv, a conda environment and node_modules are u
 To change the command, run this again. "function test" and "function install" notice other edits.
 The command runs in a sandbox; for one that needs the whole machine, see "wakefs watch --exec".
 
+This refuses a script that is known to need a variable, the network or a path that a call would not
+have. It names the flag that supplies each, and the flag that says it is not needed.
+
 A call fails if it reads a file of this folder or of your home folder that was not copied.
 Then add --with NAME to copy that, or --without NAME to begin without it. What the command writes
 beside its script and into its home folder is there at its next call.
@@ -59,6 +62,9 @@ beside its script and into its home folder is there at its next call.
 With --image the command runs in a container instead, as with "docker run --rm --network none", and
 gets nothing of this terminal. The container has --in and --out at their paths in wakefs, and each
 --volume. Its changes to those are the call's results, and all other changes are discarded.
+
+With --every the command runs once at each time, or for each file if it has a placeholder for one.
+A single run gets the time for which it was due in {due} and WAKEFS_DUE, as 2026-01-30T23:00:00Z.
 
 With --needs the function waits for further files in the folder of the one that has arrived. {name}
 is that file's name, {stem} is the name without its ending, and . is the whole folder.
@@ -80,7 +86,8 @@ changed for the time of --settle. {file} and {dir} are then that folder.`,
   wakefs function new pdf --image mnt/images/pandoc.tar --in /notes --out /pdf \
       --volume {dir}:/data -- {name} -o {out}/{stem}.pdf
 
-  wakefs function new nightly --every '0 3 * * *' --in /logs --match '*.log' -- gzip {file}`,
+  wakefs function new nightly --every '0 3 * * *' --in /logs --match '*.log' -- gzip {file}
+  wakefs function new report --every '0 23 * * *' --read /results -- python3 report.py {due} {out}`,
 		Args: args(nameAndCommand),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			name := a[0]
@@ -149,9 +156,9 @@ changed for the time of --settle. {file} and {dir} are then that folder.`,
 var commandFlagGroups = []struct{ heading, flags string }{
 	{"The files of a command", "in match settle every done failed ignore-handled"},
 	{"Its results", "out stdout flat expect append publish overwrite"},
-	{"What else it uses", "with without home env secret read write server loopback"},
+	{"What else it uses", "with without home env secret without-env read write server without-network loopback"},
 	{"Its container", "image volume entrypoint workdir"},
-	{"Its speed and limits", "warm concurrency budget"},
+	{"Its speed and limits", "warm concurrency budget attempts"},
 }
 
 func likeNames() []string { return append(examples.Starters(), sampleNames(examples.All())...) }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -13,12 +14,9 @@ import (
 // refreshWrapped writes the folder of a command again if files that come along were changed, added
 // or removed. It does nothing for other functions. It fails if a script stays out of date.
 func refreshWrapped(log io.Writer, function string) error {
-	folder, err := filepath.Abs(function)
+	folder, err := folderOfWrapped(function)
 	if err != nil {
 		return err
-	}
-	if strings.HasSuffix(folder, ".go") {
-		folder = filepath.Dir(folder)
 	}
 
 	origin := wrap.ReadOrigin(folder)
@@ -56,6 +54,7 @@ func refreshWrapped(log io.Writer, function string) error {
 		f, _, err := writeWrapped(o)
 		if err == nil {
 			fmt.Fprintf(log, "brought %s up to date with %s\n", o.Name, names)
+			printSecluded(log, f)
 			printTooLarge(log, f)
 			printWarnings(log, f.Warnings)
 		}
@@ -65,13 +64,25 @@ func refreshWrapped(log io.Writer, function string) error {
 		return nil
 	}
 
-	err = fmt.Errorf("the function has an old copy of %s, and cannot be written again: %w\nWhere the command works, run:\n  %s",
-		names, err, readable(origin.Line()))
+	advice := "Where the command works, run:\n  " + readable(origin.Line())
+	if errors.Is(err, wrap.ErrEdited) { // that line would fail too
+		advice = "To keep your edits, copy the changed files into " + readable(folder)
+	}
+	err = fmt.Errorf("the function has an old copy of %s, and cannot be written again: %w\n%s", names, err, advice)
 	if len(scripts) > 0 {
 		return err
 	}
 	printWarnings(log, []string{err.Error()})
 	return nil
+}
+
+// folderOfWrapped returns the absolute folder of a function, given that folder or its Go file.
+func folderOfWrapped(function string) (string, error) {
+	folder, err := filepath.Abs(function)
+	if strings.HasSuffix(folder, ".go") {
+		folder = filepath.Dir(folder)
+	}
+	return folder, err
 }
 
 // refreshNames writes the folder again if only the names of the files that stay behind have

@@ -23,7 +23,7 @@ func commandFlags(o *wrap.Options) *pflag.FlagSet {
 	f.StringVar(&o.Out, "out", "/outbox", "the folder in wakefs for the command's results")
 	f.StringVar(&o.Match, "match", "*", "the names of the files to handle, such as '*.{csv,CSV}', or of the folders, such as '*.d/'")
 	f.DurationVar(&o.Settle, "settle", 0, "how long a file, with those that it needs, or a folder must be quiet, such as 10m")
-	f.StringVar(&o.Every, "every", "", "handle all files on a schedule, such as '0 3 * * *' in this machine's zone, and not when they arrive")
+	f.StringVar(&o.Every, "every", "", "run on a schedule, such as '0 3 * * *' in this machine's zone: once, or with {file} for all files")
 	f.BoolVar(&o.Flat, "flat", false, "all results go into --out, also those of files in subfolders")
 	f.StringVar(&o.Stdout, "stdout", "", "the file that gets what the command prints, such as '{out}/{stem}.txt'")
 	f.StringArrayVar(&o.Env, "env", nil, "NAME=VALUE sets a variable for the command; NAME alone takes its value from here")
@@ -31,7 +31,10 @@ func commandFlags(o *wrap.Options) *pflag.FlagSet {
 	f.StringArrayVar(&o.Servers, "server", nil, "HOST:PORT of a server that the command connects to")
 	f.BoolVar(&o.Loopback, "loopback", false, "let the command's processes connect to each other")
 	f.StringArrayVar(&o.With, "with", nil, "a further file or folder of this machine that the command reads, such as ~/.gitconfig")
-	f.StringArrayVar(&o.Without, "without", nil, "a name or glob in this folder or your home folder that the command begins without")
+	f.StringArrayVar(&o.Without, "without", nil, "a name or glob in this folder or your home folder, or another path, that the command does without")
+	f.StringArrayVar(&o.WithoutEnv, "without-env", nil, "a variable of this terminal that the command reads and does not need")
+	f.BoolVar(&o.WithoutNetwork, "without-network", false, "the command does not need the network that its script mentions")
+	f.IntVar(&o.Attempts, "attempts", 0, "how often a failing call is tried, as in //wake:attempts")
 	f.StringVar(&o.Home, "home", "lasting", "whether the command's home folder is lasting or temporary")
 	f.StringVar(&o.Done, "done", "", "the folder in wakefs to which a handled file moves")
 	f.StringVar(&o.Failed, "failed", "", "the folder in wakefs to which a file moves that has failed for good")
@@ -158,11 +161,19 @@ func printTooLarge(out io.Writer, f *wrap.Function) {
 	}
 }
 
+func printSecluded(out io.Writer, f *wrap.Function) {
+	if len(f.Secluded) > 0 {
+		fmt.Fprintf(out, "git ignores %s, for the private content of %s; so a clone cannot deploy the function\n",
+			readable(someNames(f.Ignored)), readable(someNames(f.Secluded)))
+	}
+}
+
 // describeWrapped says what was chosen for the user.
 func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 	if len(f.Copied) > 0 {
-		fmt.Fprintf(out, "%s has private copies of: %s; they go wherever you publish the function\n", f.Record, someNames(f.Copied))
+		fmt.Fprintf(out, "%s has private copies of: %s; they are deployed with the function\n", f.Record, someNames(f.Copied))
 	}
+	printSecluded(out, f)
 	printTooLarge(out, f)
 	if f.Image != nil {
 		fmt.Fprintf(out, "its image: %s; keep that file as it is\n", readable(f.Image.String()))
@@ -179,7 +190,11 @@ func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 		fmt.Fprintf(out, "the script takes no folder for its results, so what it prints becomes %s\n",
 			path.Join(o.Out, "FILE"+f.Printed))
 	} else if o.Stdout == "" && !strings.Contains(strings.Join(slices.Concat(f.Command, o.Volumes), " "), "{out}") {
-		fmt.Fprintln(out, "what it prints goes to the log; to keep that, add --stdout '{out}/{name}.txt'")
+		name := "{name}"
+		if o.RunsOnce() {
+			name = "{due}"
+		}
+		fmt.Fprintf(out, "what it prints goes to the log; to keep that, add --stdout '{out}/%s.txt'\n", name)
 	}
 	if len(f.Keeps) > 0 && !f.InResults {
 		fmt.Fprintf(out, "keeps between calls: %s\n", readable(someNames(f.Keeps)))
@@ -187,7 +202,9 @@ func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 	if both := o.OtherCase(); both != "" {
 		fmt.Fprintf(out, "upper and lower case differ; for both, use --match %s\n", wrap.ShellWord(both))
 	}
-	if o.Every != "" {
+	if o.RunsOnce() {
+		fmt.Fprintf(out, "it runs once at each time, which it gets in $WAKEFS_DUE; `wakefs function run %s` runs it at once\n", o.Name)
+	} else if o.Every != "" {
 		fmt.Fprintf(out, "each scheduled run handles all files again; `wakefs function run %s` begins one at once\n", o.Name)
 	}
 	if line := strings.Join(f.Command, " "); strings.Contains(line, "{dir}") && strings.Contains(line, "{out}") && !o.Flat {

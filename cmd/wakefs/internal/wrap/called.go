@@ -2,6 +2,7 @@ package wrap
 
 import (
 	"maps"
+	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -84,14 +85,16 @@ func (b *builder) addCalled() error {
 		words = append(words, calledBy(headOf(file), true, false)...)
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(b.Files)) {
-		text := b.Files[name]
+	texts := b.texts()
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		text := texts[name]
 		isArgument := slices.Contains(b.Command, name) || slices.Contains(b.Command, "./"+name)
 		if isCode(name, text) || terminal.IsCode(name) {
 			hasBackticks := runsBackticks.MatchString(path.Ext(name)) || runsBackticks.MatchString(text)
 			words = append(words, calledBy(withoutComments(name, text), isShell(name, text), hasBackticks)...)
 		}
-		mayBeStarted := b.modes[name]&0o100 != 0 && (!isArgument || is(launchers, b.Command[0]))
+		info, err := os.Stat(b.origins[name])
+		mayBeStarted := err == nil && info.Mode()&0o100 != 0 && (!isArgument || is(launchers, b.Command[0]))
 		if mayBeStarted {
 			if err := b.env.useInterpreter(name, text); err != nil {
 				return err

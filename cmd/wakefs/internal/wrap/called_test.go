@@ -66,16 +66,21 @@ func TestProgramsThatOtherLanguagesStart(t *testing.T) {
 
 func TestProgramsThatAShellStarts(t *testing.T) {
 	for text, starts := range map[string]bool{
-		`echo "now; xz it" | cat`:              false,
-		"cat <<E\nxz a\nE":                     false,
-		`xz() { :; }; xz`:                      false,
-		`case $1 in *.a) xz "$1" ;; esac`:      true,
-		`find . -exec sh -c 'xz "$1"' sh {} +`: true,
-		`Z=${Z:-xz}; echo a | $Z`:              true,
-		`Z=${Z:-xz} N=1; echo a | $Z`:          true,
-		`Z=xz; echo a | $Z`:                    true,
-		`d=xz; mv a ${d}ip`:                    false,
-		`tar -czf a.tgz June; echo a.xz`:       false,
+		`echo "now; xz it" | cat`:                         false,
+		"cat <<E\nxz a\nE":                                false,
+		`xz() { :; }; xz`:                                 false,
+		`case $1 in *.a) xz "$1" ;; esac`:                 true,
+		`find . -exec sh -c 'xz "$1"' sh {} +`:            true,
+		`Z=${Z:-xz}; echo a | $Z`:                         true,
+		`Z=${Z:-xz} N=1; echo a | $Z`:                     true,
+		`Z=xz; echo a | $Z`:                               true,
+		"# \xf6\nxz a":                                    true,
+		"n=$((cd /; ls) | wc -l)\nxz a":                   true,
+		"f() {\nif x=$((cd /; xz a) | wc); then :; fi\n}": true,
+		"cat <<E\nxz a\nE\nn=$((cd /; ls) | wc -l)":       false,
+		"xz a; exit\n\x00(\xff":                           true,
+		`d=xz; mv a ${d}ip`:                               false,
+		`tar -czf a.tgz June; echo a.xz`:                  false,
 	} {
 		dir := project(t, map[string]string{"a.sh": text, "bin/xz": "#!/bin/sh\n"})
 		t.Setenv("PATH", dir+"/bin:/usr/bin:/bin")

@@ -124,16 +124,6 @@ func TestWriteLosesNoEdit(t *testing.T) {
 	write("b.sh", "may have been edited")
 }
 
-func TestExistingTemporaryFileIsNamed(t *testing.T) {
-	table := t.TempDir()
-	project(t, map[string]string{"a.sh": "cat " + table + " > /tmp/no-such-folder/a"})
-
-	f := compiled(t, options("sh", "a.sh", "{file}"))
-	if !slices.EqualFunc(f.Warnings, []string{table, "/tmp/no-such-folder/a"}, strings.Contains) {
-		t.Errorf("the warnings are %q", f.Warnings)
-	}
-}
-
 func TestComputedProgramIsNoSurprise(t *testing.T) {
 	dir := project(t, map[string]string{"bin/perl": "#!/bin/sh\n", "a.sh": "p=$(echo pe)\n${p}rl $1", "b.sh": "wc $1"})
 	t.Setenv("PATH", dir+"/bin:"+strings.Join(defaultPath, ":")) // only perl differs
@@ -146,7 +136,7 @@ func TestComputedProgramIsNoSurprise(t *testing.T) {
 	}
 }
 
-func TestCommentsAndPatternsCauseNoWarning(t *testing.T) {
+func TestCommentsAndPatternsAreNoDifference(t *testing.T) {
 	t.Setenv("API_TOKEN", "x")
 	for name, text := range map[string]string{
 		"a.sh":  "wc $1 # curl /etc/a.conf $API_TOKEN\nsed 's/a/b/' $1; echo '$API_TOKEN'",

@@ -109,6 +109,7 @@ func (b *builder) addWithout() error {
 		if err != nil {
 			return err
 		}
+		b.without = append(b.without, local)
 		label := b.labelOf(local)
 		if filepath.IsLocal(word) && !strings.HasPrefix(word, terminal.Home) && path.Clean(word) != "." {
 			label = terminal.Current + path.Clean(word)
@@ -205,7 +206,7 @@ func (b *builder) addArgument(word string) (string, error) {
 	if !exists(value) {
 		switch isFixed := len(placeholdersIn(value)) == 0; {
 		case isAbs && !strings.HasSuffix(value, "/"):
-			b.warn("the command will not see %s; if it is in wakefs, pass its folder with --read or --write", ShellWord(value))
+			b.checkArgumentPath(value)
 		case isFixed && isCode(value, ""):
 			b.warn("there is no file %s here; run this in the folder where the command works", ShellWord(value))
 		}
@@ -280,9 +281,14 @@ func (b *builder) add(root, name string) error {
 		return b.link(local)
 	}
 
+	if b.withholdsKey(local) {
+		b.refuseKey(local)
+		return nil
+	}
+
 	added, err := b.read(root, name)
 	if errors.Is(err, errUnfit) || errors.Is(err, fs.ErrPermission) {
-		return b.addInParts(root, name)
+		return errors.Join(b.addInParts(root, name), b.addRecordedScript(root, name))
 	}
 	if err != nil || len(added) == 0 {
 		return err
@@ -302,15 +308,36 @@ func (b *builder) add(root, name string) error {
 		}
 	}
 
-	// A relative path starts at the file that has it, or at the working directory.
 	for _, p := range slices.DeleteFunc(slices.Sorted(maps.Keys(added)), listsHandledFiles) {
-		for _, dir := range slices.Compact([]string{path.Dir(path.Clean(name)), "."}) {
-			if err := b.addMentioned(root, dir, added[p], ""); err != nil {
-				return err
-			}
+		if err := b.addMentionedBy(root, name, added[p]); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// addMentionedBy adds what a text at or below a name mentions. A relative path starts beside that
+// name, or at the working directory.
+func (b *builder) addMentionedBy(root, name, text string) error {
+	for _, dir := range slices.Compact([]string{path.Dir(path.Clean(name)), "."}) {
+		if err := b.addMentioned(root, dir, text, ""); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addRecordedScript reads a script that is hidden or not in UTF-8, so that only the record can hold
+// it. What follows a NUL is an archive that the script carries.
+func (b *builder) addRecordedScript(root, name string) error {
+	text, isSmall := readSmall(filepath.Join(root, name))
+	text, _, _ = strings.Cut(text, "\x00")
+	if !isSmall || !isCode(name, text) {
+		return nil
+	}
+
+	b.recorded[name] = strings.ToValidUTF8(text, "_")
+	return b.addMentionedBy(root, name, b.recorded[name])
 }
 
 // listsHandledFiles reports whether a file is a table, a log or a database. Those name the inputs
@@ -334,7 +361,8 @@ func (b *builder) addInParts(root, name string) error {
 	}
 
 	for _, e := range entries {
-		if e.Name()[0] == '.' || b.record.Owns(terminal.Current+path.Join(name, e.Name())) {
+		isLeftOut := b.record.Owns(terminal.Current+path.Join(name, e.Name())) || b.withholdsKey(filepath.Join(local, e.Name()))
+		if e.Name()[0] == '.' || isLeftOut {
 			continue
 		}
 		if err := b.add(root, path.Join(name, e.Name())); err != nil {
@@ -357,6 +385,8 @@ func (b *builder) read(root, name string) (map[string]string, error) {
 		case p != name && b.staysInWakefs(filepath.Join(root, p)):
 			return skip(e)
 		case e.IsDir() || p != name && (e.Name()[0] == '.' || b.record.Owns(terminal.Current+p)):
+			return nil
+		case b.withholdsKey(filepath.Join(root, p)):
 			return nil
 		}
 
@@ -437,10 +467,5 @@ func (b *builder) finishFiles() error {
 
 	b.warnOfVenvs()
 	b.warnOfKeys()
-	if err := b.writeRecord(); err != nil {
-		return err
-	}
-
-	b.warnOfMachine()
-	return nil
+	return b.writeRecord()
 }

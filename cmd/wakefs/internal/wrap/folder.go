@@ -20,7 +20,11 @@ import (
 
 // modeOfCopy returns the mode for a copy that will move to other directories and groups. It is
 // private unless every user can reach and read the source.
-func modeOfCopy(source string) (fs.FileMode, error) {
+func modeOfCopy(source string) (fs.FileMode, error) { return modeOfCopyIn("/", source) }
+
+// modeOfCopyIn is modeOfCopy for a copy that stays in a directory. The folders at and above that
+// guard the source and the copy alike, so they do not count.
+func modeOfCopyIn(dir, source string) (fs.FileMode, error) {
 	at, err := filepath.EvalSymlinks(source)
 	if err != nil {
 		return 0, err
@@ -31,7 +35,7 @@ func modeOfCopy(source string) (fs.FileMode, error) {
 	}
 	mode := file.Mode()&0o755 | 0o600
 
-	for need := fs.FileMode(0o044); at != "/"; need = 0o011 {
+	for need := fs.FileMode(0o044); !script.Within(dir, at); need = 0o011 {
 		info, err := os.Stat(at)
 		if err != nil {
 			return 0, err
@@ -115,6 +119,12 @@ func (f *Function) Write() (written []string, err error) {
 		}
 	}
 
+	if err := f.checkUntracked(); err != nil {
+		return nil, err
+	}
+	if err := f.writeGitignore(); err != nil { // before git can see a copy
+		return nil, err
+	}
 	for _, name := range old {
 		if err := os.Remove(filepath.Join(f.name, name)); err != nil {
 			return nil, err
@@ -132,7 +142,7 @@ func (f *Function) Write() (written []string, err error) {
 			written = append(written, at)
 		}
 	}
-	return written, errors.Join(ignorePrivate(f.name), f.writeOrigin())
+	return written, f.writeOrigin()
 }
 
 // isPrivate reports whether one of the function's files is for its owner alone, besides the record.
@@ -156,6 +166,9 @@ func (f *Function) modeOf(name string) fs.FileMode {
 	return 0o644
 }
 
+// ErrEdited says that Write has left a Go file alone, which it has not written in that form.
+var ErrEdited = errors.New("already exists, and may have been edited")
+
 // replaceable returns the files that an earlier Write has left in the function's folder.
 func (f *Function) replaceable() ([]string, error) {
 	main := f.name + ".go"
@@ -171,7 +184,7 @@ func (f *Function) replaceable() ([]string, error) {
 
 	parts := seal.FindStringSubmatch(string(text))
 	if parts == nil || parts[2] != checksum(parts[1]) {
-		return nil, fmt.Errorf("%s/%s already exists, and may have been edited: choose another name, or remove the folder", f.name, main)
+		return nil, fmt.Errorf("%s/%s %w: choose another name, or remove the folder", f.name, main, ErrEdited)
 	}
 	if f.inPlace {
 		isMissing := func(name string) bool { return !exists(filepath.Join(f.name, name)) }

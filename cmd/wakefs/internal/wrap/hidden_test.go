@@ -35,6 +35,7 @@ func TestHiddenPathsAreRecorded(t *testing.T) {
 	} {
 		project(t, map[string]string{"a.sh": ". ./job.conf", "job.conf": strings.ReplaceAll(tt.settings, "TOP", top)})
 		o := options("sh", "a.sh", "{file}")
+		o.Earlier = map[string]string{} // such a function is written in spite of its differences
 		if tt.with != "" {
 			o.With = []string{top + tt.with}
 		}

@@ -50,8 +50,9 @@ func (b *builder) addKeep() {
 	}
 
 	var ofSettings []string // these come last, since a table may have any number of words
-	for _, name := range slices.Sorted(maps.Keys(b.Files)) {
-		if text := b.Files[name]; isCode(name, text) {
+	texts := b.texts()
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		if text := texts[name]; isCode(name, text) {
 			globs = append(globs, globsIn(text, !isShell(name, text))...)
 		} else if terminal.IsCode(name) { // such as awk, which no interpreter is chosen for
 			globs = append(globs, globsIn(text, false)...)

@@ -36,6 +36,15 @@ func (b *builder) checkOptions() error {
 		}
 	}
 
+	for _, name := range o.WithoutEnv {
+		if !variableName.MatchString(name) {
+			return usagef("--without-env %s: need the name of a variable", ShellWord(name))
+		}
+	}
+	if o.WithoutNetwork && len(o.Servers) > 0 {
+		return usagef("--without-network does not go with --server; leave out one")
+	}
+
 	for i, variable := range o.Env {
 		name, value, hasValue := strings.Cut(variable, "=")
 		if !hasValue {
@@ -72,7 +81,7 @@ func (b *builder) checkStdout() error {
 	o.Stdout = inResults(o.Stdout)
 
 	namesFile := slices.ContainsFunc(placeholdersIn(o.Stdout), func(p string) bool { return p != "{out}" && p != "{dir}" })
-	if !namesFile && !o.isPerFolder() {
+	if !namesFile && !o.isPerFolder() && !o.RunsOnce() {
 		b.warn(`each file replaces %s; put {stem} into the name, or append with: -- sh -c 'COMMAND "$1" >> "$2"' sh {file} %[1]s`,
 			ShellWord(o.Stdout))
 	}
@@ -89,7 +98,7 @@ func withinAny(p string, dirs []string) bool {
 }
 
 var (
-	placeholders = []string{"{file}", "{dir}", "{name}", "{stem}", "{out}"}
+	placeholders = []string{"{file}", "{dir}", "{name}", "{stem}", "{out}", due}
 	braces       = regexp.MustCompile(`[$\\]?\{[A-Za-z_]\w*\}`) // as in package wake
 	likelyTypo   = regexp.MustCompile(`(?i)^\{(?:in|src|dst|dest|ext|(?:input|file|out|dir|path|base|folder|stem|name)\w*)\}`)
 	operator     = regexp.MustCompile(`^(?:\|\|?|&&|<|[12&]?>>?|2>&1)$|^(?:<|[12]?>>?) ?\{(?:out|file|dir)\}`)
@@ -140,7 +149,8 @@ func (b *builder) checkLine() error {
 		}
 	}
 
-	if len(placeholdersIn(strings.Join(slices.Concat(b.Command, b.o.Env, b.o.Volumes, []string{b.o.Workdir}), " "))) == 0 {
+	line := strings.Join(slices.Concat(b.Command, b.o.Env, b.o.Volumes, []string{b.o.Workdir}), " ")
+	if len(placeholdersIn(line)) == 0 && !b.o.RunsOnce() {
 		b.warn("the command has no {file} or {dir}, so it does not know which file has arrived")
 	}
 	return nil

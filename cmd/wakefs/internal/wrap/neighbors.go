@@ -62,8 +62,9 @@ func (b *builder) addMentioned(root, dir, text, main string) error {
 
 // scriptDirs returns the local directories of the scripts among the copies.
 func (b *builder) scriptDirs() (dirs []string) {
-	for _, name := range b.declared {
-		if isCode(name, b.Files[name]) {
+	texts := b.texts()
+	for _, name := range slices.Concat(b.declared, slices.Sorted(maps.Keys(b.recorded))) {
+		if isCode(name, texts[name]) {
 			addOnce(&dirs, filepath.Dir(b.origins[name]))
 		}
 	}

@@ -33,8 +33,9 @@ type Origin struct {
 	Named    []string          // the local paths that the user has named
 	Listings map[string]string // a checksum of the names in each directory with Sources
 	Archive  *Archive          // nil without an image
+	Secluded []string          // see Function
 
-	Format    int    // 0 up to release 0.9.0
+	Format    int    // 0 up to release 0.9.0, and 1 in 0.10.0
 	Variables string // a checksum of those that decide what the function gets
 	Folder    uint64 // its inode number, which a copy from elsewhere does not have
 	Replaced  bool   // JSON has replaced bytes that are not UTF-8, such as those of an option
@@ -64,12 +65,12 @@ func (f *Function) writeOrigin() (err error) {
 	if err := unix.Stat(f.name, &folder); err != nil {
 		return &fs.PathError{Op: "stat", Path: f.name, Err: err}
 	}
-	o := Origin{Options: f.asked, Sources: f.sources, Variables: variablesOf(&f.asked), Folder: folder.Ino, Format: 1}
+	o := Origin{Options: f.asked, Sources: f.sources, Variables: variablesOf(&f.asked), Folder: folder.Ino, Format: 2}
 	o.Copies, o.Mounts = map[string]string{}, f.mounts
 	for name, local := range f.origins {
 		o.Copies[local] = name
 	}
-	o.Links, o.Archive = f.links(), f.archive
+	o.Links, o.Archive, o.Secluded = f.links(), f.archive, f.Secluded
 	o.Named, o.Listings = f.named, listingsOf(f.sources)
 	if o.Dir, err = os.Getwd(); err != nil {
 		return err
@@ -94,6 +95,10 @@ func ReadOrigin(folder string) *Origin {
 	}
 
 	o.Options.FromRoot = o.Options.FromRoot || o.Format == 0 // its script may rely on those paths
+	if o.Format < 2 {
+		o.Options.Earlier = map[string]string{}
+		maps.Copy(o.Options.Earlier, o.Sources)
+	}
 
 	var dir, info unix.Stat_t
 	if errors.Join(unix.Stat(folder, &dir), unix.Lstat(file, &info)) == nil {

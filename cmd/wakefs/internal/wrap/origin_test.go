@@ -105,7 +105,7 @@ func TestFunctionOfAnEarlierReleaseKeepsItsPaths(t *testing.T) {
 		t.Fatal(err)
 	}
 	text, _ := readSmall("f/" + originFile)
-	if err := os.WriteFile("f/"+originFile, []byte(strings.Replace(text, `"Format":1,`, "", 1)), 0o600); err != nil {
+	if err := os.WriteFile("f/"+originFile, []byte(strings.Replace(text, `"Format":2,`, "", 1)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 

@@ -1,12 +1,8 @@
 package wrap
 
 import (
-	"errors"
-	"io/fs"
 	"maps"
-	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -38,24 +34,6 @@ func (b *builder) splitEntries(needed map[string]bool) (private []terminal.Entry
 		}
 	}
 	return private
-}
-
-// ignorePrivate makes git ignore the private files in a function's folder.
-func ignorePrivate(folder string) error {
-	file := filepath.Join(folder, ".gitignore")
-	text, err := os.ReadFile(file)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-
-	const lines = "# These name private files of the function's author.\n/*" + namesEnding + "\n/" + originFile + "\n"
-	if strings.Contains(string(text), lines) {
-		return nil
-	}
-	if len(text) > 0 {
-		text = append(text, '\n')
-	}
-	return os.WriteFile(file, append(text, lines...), 0o644)
 }
 
 // HasPrivate reports whether a function's files include the private part of a record.

@@ -128,6 +128,10 @@ func (b *builder) copyAll(w wish, files []found) bool {
 	left := int64(room - roomForNames - b.size)
 	var entries []terminal.Entry
 	for _, f := range files {
+		if b.withholdsKey(w.local + f.below) {
+			continue
+		}
+
 		e := terminal.Entry{Kind: terminal.Folder, Path: w.label + f.below}
 		if !f.info.IsDir() {
 			left -= f.info.Size()*4/3 + int64(len(e.String()))

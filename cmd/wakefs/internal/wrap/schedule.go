@@ -1,6 +1,7 @@
 package wrap
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -10,11 +11,18 @@ import (
 // checkSchedule checks Options.Every.
 func (b *builder) checkSchedule() error {
 	o := &b.o
+	if slices.Contains(o.placeholders(), due) && !o.RunsOnce() && o.Earlier == nil {
+		return usagef("%s is the time of a scheduled run; it goes with --every, and not with a placeholder for a file", due)
+	}
 	if o.Every == "" {
 		return nil
 	}
+	if o.RunsOnce() && (o.Match != "*" || o.Done != "" || o.Failed != "") {
+		return usagef("the command has no placeholder for a file, so --every runs it once, without --match, --done or --failed; " +
+			"to run it for each file, pass {file}")
+	}
 	if o.Settle != 0 || len(o.Needs) > 0 || o.selectsFolders() {
-		return usagef("--every runs the command for each file that is there; " +
+		return usagef("--every runs the command at its times; " +
 			"it does not go with --settle, --needs, or a --match that ends in a slash")
 	}
 
@@ -32,6 +40,24 @@ func (b *builder) checkSchedule() error {
 	}
 	return nil
 }
+
+// due is the placeholder for the time of a scheduled run.
+const due = "{due}"
+
+// placeholders returns those that the command or its flags have.
+func (o *Options) placeholders() []string {
+	if o.Script != "" {
+		return []string{"{file}"}
+	}
+	return placeholdersIn(strings.Join(slices.Concat(o.Command, o.Env, o.Volumes, o.Expect, []string{o.Workdir, o.Stdout}), " "))
+}
+
+// RunsOnce reports whether a schedule runs the command once at each time, and not for each file.
+func (o *Options) RunsOnce() bool {
+	return o.Every != "" && o.Earlier == nil && !slices.ContainsFunc(o.placeholders(), isForFile)
+}
+
+func isForFile(placeholder string) bool { return placeholder != "{out}" && placeholder != due }
 
 // schedule returns Every in the form that script.ParseSchedule takes.
 func (o *Options) schedule() string {

@@ -64,3 +64,34 @@ func TestZoneOfSchedule(t *testing.T) {
 		}
 	}
 }
+
+func TestScheduleRunsOnceWithoutAPlaceholderForAFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, c := range []struct {
+		o    Options
+		want string // once, each, or a part of the error
+	}{
+		{Options{Every: "@daily", Command: []string{"ls", "{out}", "{due}"}}, "once"},
+		{Options{Every: "@daily", Command: []string{"ls"}, Stdout: "{due}.txt"}, "once"},
+		{Options{Every: "@daily", Command: []string{"ls", "{dir}"}}, "each"},
+		{Options{Every: "@daily", Command: []string{"ls"}, Env: []string{"F={file}"}}, "each"},
+		{Options{Every: "@daily", Command: []string{"ls"}, Done: "/done"}, "runs it once, without"},
+		{Options{Every: "@daily", Command: []string{"ls", "{file}", "{due}"}}, "is the time of a scheduled run"},
+		{Options{Command: []string{"ls", "{due}"}}, "is the time of a scheduled run"},
+	} {
+		o := c.o
+		o.Name, o.In, o.Out, o.Match = "job", "/in", "/out", "*"
+		f, err := New(o)
+		if err != nil {
+			if !strings.Contains(err.Error(), c.want) {
+				t.Errorf("%+v: %v", c.o, err)
+			}
+			continue
+		}
+
+		spec, err := script.Parse(o.Name, f.Files)
+		if err != nil || (len(spec.Rules) == 0) != (c.want == "once") || f.Warnings != nil {
+			t.Errorf("%+v: %v, %q\n%s", c.o, err, f.Warnings, f.Files["job.go"])
+		}
+	}
+}

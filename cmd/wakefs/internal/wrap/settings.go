@@ -11,7 +11,7 @@ import (
 )
 
 // This file handles what programs and libraries read without being told: their settings come along,
-// and their keys become a warning.
+// and their keys stay out (keys.go).
 
 // implicitFiles has their paths in the home folder, by the words that show their use.
 var implicitFiles = []struct{ words, paths string }{
@@ -27,8 +27,6 @@ var implicitFiles = []struct{ words, paths string }{
 }
 
 var (
-	keyPath = regexp.MustCompile(`/(?:\.gnupg|\.ssh|\.aws|\.config/rclone)(?:/|$)|\.(?:key|p12|pfx|jks|kdbx)$`)
-	keyText = regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY|AGE-SECRET-KEY-`)
 	// settingsName matches the names of settings that have none of settingsExtensions.
 	settingsName = regexp.MustCompile(`^\.?(?:\w*rc|config|settings|env)$|\.(?:rc|config|properties)$`)
 	// dataAtHome captures a path below the folders in which programs keep their data.
@@ -50,9 +48,16 @@ func (b *builder) allTexts() string {
 	return b.allCode() + "\n" + strings.Join(slices.Sorted(maps.Values(b.settingsTexts())), "\n")
 }
 
+// texts returns the function's own files, and the scripts in its record.
+func (b *builder) texts() map[string]string {
+	texts := maps.Clone(b.Files)
+	maps.Copy(texts, b.recorded)
+	return texts
+}
+
 // scripts returns the copies that are code, and the code in the command.
 func (b *builder) scripts() map[string]string {
-	texts := maps.Clone(b.Files)
+	texts := b.texts()
 	maps.DeleteFunc(texts, func(name, text string) bool { return !isCode(name, text) && !terminal.IsCode(name) })
 
 	code := inlineCode(b.Command)
@@ -116,28 +121,4 @@ func (b *builder) addSettings() error {
 		}
 	}
 	return b.suggestAll(paths)
-}
-
-// leavesOutKeys reports whether a path has private keys, and if so, notes it for warnOfKeys.
-func (b *builder) leavesOutKeys(local string) bool {
-	isKey := func(f found) bool {
-		return keyPath.MatchString(local+f.below) || keyText.MatchString(headOf(local+f.below))
-	}
-	if !keyPath.MatchString(local) && !slices.ContainsFunc(b.tree(local, manyNames), isKey) {
-		return false
-	}
-	addOnce(&b.keys, local)
-	return true
-}
-
-// warnOfKeys names the keys about which the user has not decided.
-func (b *builder) warnOfKeys() {
-	for _, local := range b.keys {
-		label := b.labelOf(local)
-		isPartlyNamed := slices.ContainsFunc(b.named, func(p string) bool { return withinAny(p, []string{local}) })
-		if !isPartlyNamed && !withinAny(local, b.named) && !b.has(label) && !b.record.Owns(label) {
-			b.warn("the command may need %s, which has private keys and is left out; "+
-				"to copy them into the function, add --with %[1]s", ShellWord(label))
-		}
-	}
 }

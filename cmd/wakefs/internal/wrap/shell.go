@@ -3,6 +3,7 @@ package wrap
 import (
 	"cmp"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,52 +17,119 @@ const computed = "$"
 type shellScript struct {
 	programs  []string // the names and paths that it starts or sources
 	words     []string // with the values that it gives its variables
+	operands  []string // the words that are not messages
 	variables []string // those that it reads and has not set
 
 	values    map[string]string
 	functions []string
+	assigned  []string         // the variables that it sets to values which only a call knows
+	uses      map[string][]use // of each absolute path, in order; see shellpaths.go
+	open      []syntax.Node    // the nodes that visit is in, from the outside
 }
 
-// parseShell reads a script up to its first syntax error, as a shell does. home is $HOME.
+// parseShell reads a script. home is $HOME.
+//
+// The parser refuses some texts that bash runs, such as $((cd x; ls) | wc -l). So the first line of
+// a statement with an error is read as a list of simple commands, and parsing resumes at the next.
 func parseShell(text, home string) *shellScript {
-	s := &shellScript{values: map[string]string{"TMPDIR": "/tmp", "HOME": cmp.Or(home, computed)}}
-	for statement, err := range syntax.NewParser().StmtsSeq(strings.NewReader(text)) {
-		if err != nil {
-			break
+	s := &shellScript{values: map[string]string{"TMPDIR": "/tmp", "HOME": cmp.Or(home, computed)}, uses: map[string][]use{}}
+	for rest := s.read(text); rest != ""; rest = s.read(rest) {
+		var line string
+		line, rest, _ = strings.Cut(strings.TrimLeft(rest, " \t\n;"), "\n")
+		if strings.HasPrefix(line, "#") {
+			continue
 		}
-		syntax.Walk(statement, s.visit)
+		for _, simple := range betweenCommands.Split(strings.ReplaceAll(line, `"`, ""), -1) {
+			s.read(simple)
+		}
 	}
 
 	s.programs = slices.DeleteFunc(s.programs, func(name string) bool { return slices.Contains(s.functions, name) })
 	return s
 }
 
+var betweenCommands = regexp.MustCompile(`(?:^|\$?[();|&\x60])\s*(?:(?:if|then|elif|else|while|until|do|!)\s+)*`)
+
+// read reads the statements up to the first error, and returns the text that follows them.
+func (s *shellScript) read(text string) (rest string) {
+	rest = text
+	for statement, err := range syntax.NewParser().StmtsSeq(strings.NewReader(text)) {
+		if err != nil {
+			return rest
+		}
+		syntax.Walk(statement, s.visit)
+		rest = text[min(int(statement.End().Offset()), len(text)):]
+	}
+	return ""
+}
+
 func (s *shellScript) visit(node syntax.Node) bool {
 	switch node := node.(type) {
+	case nil:
+		s.open = s.open[:len(s.open)-1]
+		return true
 	case *syntax.FuncDecl:
 		if node.Name != nil {
 			s.functions = append(s.functions, node.Name.Value)
 		}
+	case *syntax.WordIter:
+		s.assigned = append(s.assigned, node.Name.Value)
 	case *syntax.Assign:
 		if node.Name != nil && node.Value != nil {
+			s.open = append(s.open, node)
 			syntax.Walk(node.Value, s.visit)
+			s.open = s.open[:len(s.open)-1]
 			s.values[node.Name.Value] = s.expand(node.Value.Parts)
+			s.assigned = append(s.assigned, node.Name.Value)
 			return false
 		}
+		if node.Name != nil && !node.Naked && !node.Append {
+			s.assigned = append(s.assigned, node.Name.Value)
+		}
 	case *syntax.ParamExp:
-		if node.Param != nil && s.values[node.Param.Value] == "" {
-			addOnce(&s.variables, node.Param.Value)
+		if node.Param != nil {
+			s.noteRead(node.Param.Value)
 		}
 	case *syntax.Word:
-		s.words = append(s.words, s.expand(node.Parts))
-	case *syntax.CallExpr:
-		var command []string
-		for _, word := range node.Args {
-			command = append(command, s.expand(word.Parts))
+		value := s.expand(node.Parts)
+		s.words = append(s.words, value)
+		if !s.isMessage(value) {
+			s.operands = append(s.operands, value)
 		}
+		s.noteUse(node, value)
+		if s.isInArithmetic() && node.Lit() != "" {
+			s.noteRead(node.Lit()) // as in $((100 + VAT))
+		}
+	case *syntax.CallExpr:
+		command := s.expandAll(node.Args)
 		s.programs = append(s.programs, startedBy(command)...)
+		if len(command) > 0 && command[0] == "read" {
+			s.assigned = append(s.assigned, command[1:]...)
+		}
 	}
+	s.open = append(s.open, node)
 	return true
+}
+
+func (s *shellScript) noteRead(variable string) {
+	if s.values[variable] == "" && !slices.Contains(s.assigned, variable) {
+		addOnce(&s.variables, variable)
+	}
+}
+
+func (s *shellScript) isInArithmetic() bool {
+	switch s.open[len(s.open)-1].(type) {
+	case *syntax.ArithmExp, *syntax.ArithmCmd, *syntax.BinaryArithm, *syntax.UnaryArithm, *syntax.ParenArithm:
+		return true
+	}
+	return false
+}
+
+func (s *shellScript) expandAll(words []*syntax.Word) (values []string) {
+	for _, word := range words {
+		values = append(values, s.expand(word.Parts))
+	}
+	return values
 }
 
 // expand returns the value of a word.

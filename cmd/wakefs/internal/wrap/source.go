@@ -29,7 +29,7 @@ func (b *builder) source() (string, error) {
 	subfolders := "auto"
 	var shared []string
 	switch {
-	case b.o.Flat:
+	case b.o.Flat || b.o.RunsOnce():
 		subfolders = "flat"
 	case b.o.isPerFolder():
 		subfolders = "mirror"
@@ -37,9 +37,10 @@ func (b *builder) source() (string, error) {
 		for _, word := range slices.Concat(b.Command, b.o.Env) {
 			b.Shared = append(b.Shared, captured(fixedResult, word)...)
 		}
-		texts := maps.Clone(b.Files)
-		delete(texts, b.Record)
-		delete(texts, b.record.Names)
+		texts := b.texts()
+		maps.DeleteFunc(texts, func(name, _ string) bool { // git adds the Go file
+			return name == b.Record || name == b.record.Names || slices.Contains(b.Secluded, b.origins[name])
+		})
 		shared = slices.Concat(b.Shared, fixedNames(texts))
 	}
 
@@ -57,6 +58,7 @@ func (b *builder) source() (string, error) {
 	err := functionTemplate.Execute(&text, map[string]any{
 		"O": b.o, "F": b.Function, "Directives": b.directives(), "Subfolders": subfolders, "Shared": shared,
 		"RuleStart": b.o.ruleStart(), "Zone": zone, "Env": b.variables(), "Volumes": b.volumes, "Package": packageName,
+		"Once":  b.o.RunsOnce(),
 		"Match": strings.TrimPrefix(script.SplitRule("/" + b.o.Match)[0], "/"),
 	})
 	if err != nil {
@@ -68,10 +70,14 @@ func (b *builder) source() (string, error) {
 
 // variables returns the command's environment, apart from the time zone and the secrets.
 func (b *builder) variables() []string {
-	if b.Image != nil {
-		return b.o.Env
+	var all []string
+	if b.Image == nil {
+		all = slices.Concat(terminalVariables(), b.env.variables())
 	}
-	return slices.Concat(terminalVariables(), b.env.variables(), b.o.Env)
+	if b.o.RunsOnce() {
+		all = append(all, "WAKEFS_DUE="+due)
+	}
+	return append(all, b.o.Env...)
 }
 
 // directives returns the lines that follow the rule, without their prefix.
@@ -115,6 +121,9 @@ func (b *builder) directives() (lines []string) {
 	add("budget", strings.TrimSpace, b.o.Budget...)
 	if b.o.Settle != 0 {
 		lines = append(lines, "settle "+b.o.Settle.String())
+	}
+	if b.o.Attempts != 0 {
+		lines = append(lines, fmt.Sprint("attempts ", b.o.Attempts))
 	}
 	if b.o.Loopback {
 		lines = append(lines, "allow loopback")

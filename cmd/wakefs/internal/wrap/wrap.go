@@ -5,9 +5,10 @@
 // suggests these: the names of all others are recorded (record.go), and the sandbox fails a command
 // that reads one. Installed programs and libraries stay where they are, and the function declares
 // them (environment.go). A line that cannot mean what it does in a terminal is refused (line.go),
-// and what a script would miss of the machine becomes a warning (machine.go), and fails the call
-// that looks for it (hidden.go). The folder remembers what it was written from (origin.go), and
-// keeps the recorded names out of git (private.go). Paths into wakefs stay as they are (mounts.go).
+// and so is a script that is known to miss something of the machine (machine.go). A call fails if
+// it looks for another hidden path (hidden.go). The folder remembers what it was written from
+// (origin.go), and keeps the recorded names (private.go) and the copies of private files (git.go)
+// out of git. Paths into wakefs stay as they are (mounts.go).
 package wrap
 
 import (
@@ -39,7 +40,7 @@ type Options struct {
 	Match       string        // a glob for the names of its input files
 	Needs       []string      // the caller adds their directive
 	Settle      time.Duration // how long a file or folder must be quiet; 0: no wait
-	Every       string        // a schedule on which all files are handled; "": each when it arrives
+	Every       string        // a schedule; see runsOnce. "": each file is handled when it arrives
 	Flat        bool          // the results of files in subfolders go into Out too
 
 	Done, Failed string   // the folders to which handled files move; see wake.Job
@@ -49,17 +50,20 @@ type Options struct {
 	Publish       bool // //wake:publish for Out
 	Overwrite     bool // //wake:overwrite for all folders that the command may write
 
-	With        []string // further local paths
-	Without     []string // globs for local paths that the command begins without
-	Home        string   // "lasting", the default, or "temporary"
-	Env         []string // NAME=VALUE, or NAME for the value that it has here
-	Secrets     []string
-	Servers     []string
-	Loopback    bool
-	Budget      []string
-	Concurrency int      // 0 chooses it
-	Warm        bool     // see wake.Terminal
-	Append      []string // the files that the command only appends to
+	With           []string // further local paths
+	Without        []string // globs for local paths that the command begins without
+	WithoutEnv     []string // variables of the terminal that the command does not need
+	WithoutNetwork bool     // the command needs no server, whatever its text says
+	Attempts       int      // 0 for the default
+	Home           string   // "lasting", the default, or "temporary"
+	Env            []string // NAME=VALUE, or NAME for the value that it has here
+	Secrets        []string
+	Servers        []string
+	Loopback       bool
+	Budget         []string
+	Concurrency    int      // 0 chooses it
+	Warm           bool     // see wake.Terminal
+	Append         []string // the files that the command only appends to
 
 	// These are for a command in a container; see image.go.
 	Image      string   // the path of its archive
@@ -69,6 +73,10 @@ type Options struct {
 
 	// FromRoot gives the command the paths from the root of wakefs, as releases up to 0.9.0 did.
 	FromRoot bool
+	// Earlier is not nil if a release up to 0.10.0 has written the function first, and then has the
+	// Origin.Sources of that time. Such a function keeps its keys and its kind of schedule, and its
+	// differences stay warnings.
+	Earlier map[string]string
 }
 
 // isPerFolder reports whether the function is called once for a folder, not for each of its files.
@@ -95,6 +103,9 @@ type Function struct {
 	// Printed is the ending of the results that have what the script prints, or "".
 	Printed  string
 	Warnings []string
+	// Secluded are the private files of which the function has copies, and Ignored those of its own
+	// files that git must ignore for that reason.
+	Secluded, Ignored []string
 
 	name    string
 	asked   Options
@@ -123,6 +134,11 @@ type builder struct {
 	codeFirst bool     // the entry point of an image takes the first word of the command as code
 	home      string   // the user's home folder, or ""
 
+	without     []string // the local paths of Options.Without
+	differences []string // see differs
+	// recorded has the texts of the scripts that only the record can hold, by name.
+	recorded map[string]string
+
 	table         mountpoint.Table
 	sharedDir     string // the folder of wakefs that the current folder is, or ""
 	usesSharedDir bool   // the command names something in it
@@ -142,6 +158,7 @@ func New(o Options) (*Function, error) {
 	b.o.Env = slices.Clone(o.Env) // checkOptions and addArguments change it
 	b.State, b.home = path.Join("/state", o.Name), homeFolder()
 	b.entries, b.folders = map[string]terminal.Entry{}, map[string]bool{}
+	b.recorded = map[string]string{}
 	b.env = environment{bins: map[string]string{}, files: map[string]string{}}
 
 	root, err := filepath.Abs(filepath.Dir(o.Script))
@@ -153,7 +170,7 @@ func New(o Options) (*Function, error) {
 	steps := []func() error{
 		b.translateFolders, b.checkOptions, b.checkSchedule, b.checkUnit, b.checkHotFolder, b.addWithout, b.chooseCommand,
 		b.checkLine, b.addProgram, b.addArguments, b.addWith, b.addSettings, b.checkWarm, b.checkAppends,
-		b.addImplied, b.addCalled, b.env.useActive, b.finishFiles,
+		b.addImplied, b.addCalled, b.env.useActive, b.finishFiles, b.checkDifferences, b.findSecluded,
 	}
 	if o.Image != "" {
 		steps = b.imageSteps()
@@ -203,10 +220,10 @@ func (b *builder) chooseCommand() error {
 	if _, err := b.addNamed(filepath.Join(b.roots[0], main), true); err != nil {
 		return err
 	}
-	text, fits := b.Files[main]
+	text, fits := b.texts()[main]
 	if !fits {
-		return fmt.Errorf("%s is not a script of less than 1 MB in UTF-8, or its name is hidden or ends in .go, .params "+
-			"or .lock; give its command line instead of --run, as in: -- PROGRAM {file} {out}", b.o.Script)
+		return fmt.Errorf("%s is not a script of less than 1 MB; "+
+			"give its command line instead of --run, as in: -- PROGRAM {file} {out}", b.o.Script)
 	}
 	if b.Command, err = interpreterOf(main, text); err != nil {
 		return err
@@ -216,7 +233,7 @@ func (b *builder) chooseCommand() error {
 	switch options := captured(resultsOption, text); {
 	case options != nil:
 		b.Command = append(b.Command, options[0], "{out}")
-	case mayUseResults(b.Files):
+	case mayUseResults(b.texts()):
 		b.Command = append(b.Command, "{out}")
 	case b.o.Stdout == "":
 		b.Printed = ".txt"

@@ -148,17 +148,6 @@ func TestOptionForResults(t *testing.T) {
 	}
 }
 
-func TestWarnings(t *testing.T) {
-	t.Setenv("API_TOKEN", "x")
-	f := wrapped(t, "a.sh", map[string]string{
-		"a.sh": "# see /etc/comment.conf\n. /etc/job.conf\n/usr/bin/curl -u $API_TOKEN $UNSET >/out/a 2>/dev/null <~/list ~/x\n",
-	})
-	want := []string{"names /etc/job.conf", "variable API_TOKEN", "network"}
-	if !slices.EqualFunc(f.Warnings, want, strings.Contains) {
-		t.Errorf("%q", f.Warnings)
-	}
-}
-
 // A function's folder is hidden from its command, so it must not be one of the script's.
 func TestNameOfAFolderInUseIsRefused(t *testing.T) {
 	project(t, map[string]string{"f/1.rule": "one", "s.sh": "cat f/*.rule"})
