@@ -95,6 +95,7 @@ func buildRoot(p *Plan, lacks *Message) (view uint64, err error) {
 	b.do("mount FUSE", func() error { return mountView(p.ExecView) })
 	b.mountProcAndDev(p, lacks)
 	b.mountTmp(p)
+	b.makeWaysInTmp(p)
 	b.mount("/etc", "tmpfs", unix.MS_NOEXEC, "size=1m,mode=755")
 	for _, m := range p.Binds {
 		b.attach(m)
@@ -189,6 +190,18 @@ func (b *rootBuilder) mountTmp(p *Plan) {
 	b.do("bind /tmp", func() error { return b.move("/tmp") })
 	b.do("create /dev/shm", func() error { return makeMountPoint(Bind{Path: "/dev/shm"}) })
 	b.mount("/dev/shm", "tmpfs", 0, memory)
+}
+
+// makeWaysInTmp creates the directories of /tmp that lead to binds. They belong to the program, as
+// they do in a user namespace, because its home folder or a volume may have its link there too.
+func (b *rootBuilder) makeWaysInTmp(p *Plan) {
+	for _, m := range p.Binds {
+		for dir := path.Dir(m.Path); strings.HasPrefix(dir, "/tmp/") && !p.UserNS; dir = path.Dir(dir) {
+			b.do("create "+dir, func() error {
+				return errors.Join(os.MkdirAll(newRoot+dir, 0o755), os.Lchown(newRoot+dir, p.UID, p.UID))
+			})
+		}
+	}
 }
 
 // detach copies what is mounted at and below from, to be attached at a path. It needs Linux 5.12.
