@@ -37,6 +37,7 @@ type Entry struct {
 	Read    int64         `json:"read,omitempty"`    // bytes
 	Written int64         `json:"written,omitempty"` // bytes
 	Ops     int64         `json:"ops,omitempty"`
+	Cold    ColdCause     `json:"cold,omitempty"`
 	// requests, which were sent whatever the result
 	HTTP      []HTTPCall `json:"http,omitempty"`
 	TCP       []TCPCall  `json:"tcp,omitempty"`     // connections, likewise

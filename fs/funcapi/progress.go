@@ -12,9 +12,6 @@ type Problem struct {
 	Name  string    `json:"name"`
 	Text  string    `json:"text"` // as private as the function's errors
 	Since time.Time `json:"since"`
-	// Dismissed is set on a worker.DiscardProblem that a person has ended. It stays, so that the
-	// next call does not begin it again.
-	Dismissed bool `json:"dismissed,omitempty"`
 }
 
 // PassProgress describes a pass that has not ended.

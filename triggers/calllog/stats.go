@@ -25,6 +25,7 @@ type functionStats struct {
 	used   funcapi.Used
 	last   string
 	lastAt time.Time
+	cold   funcapi.ColdCause
 	wall   window
 	wake   window
 	rate   [rateSlots]struct{ slot, calls int64 }
@@ -82,7 +83,7 @@ func (s *stats) note(e *funcapi.Entry) {
 	u.ReadNear += e.ReadNear
 	u.ReadFar += e.ReadFar
 	u.Conflicts += uint64(e.Conflicts)
-	f.last, f.lastAt = e.Result, e.Time
+	f.last, f.lastAt, f.cold = e.Result, e.Time, e.Cold
 	f.wall.add(e.Wall)
 	if e.Attempt == 1 && !e.Resumed {
 		f.wake.add(e.Latency)
@@ -105,7 +106,7 @@ func (s *stats) pace(trigger string, now time.Time) (p funcapi.Pace, ok bool) {
 	if f == nil {
 		return p, false
 	}
-	p = funcapi.Pace{Calls: len(f.wall.list), Used: f.used, Last: f.last, LastAt: f.lastAt}
+	p = funcapi.Pace{Calls: len(f.wall.list), Used: f.used, Last: f.last, LastAt: f.lastAt, Cold: f.cold}
 	p.Used.Calls = make(map[string]uint64, len(f.used.Calls))
 	for result, n := range f.used.Calls {
 		p.Used.Calls[result] = n

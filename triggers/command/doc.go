@@ -18,11 +18,12 @@
 //   - terminal.go: the terminal of a command line, whose folders package overlay has
 //   - volumes.go: the paths at which a command line finds its folders
 //   - notes.go, discarded.go, removed.go: hidden and lost files; text.go: the words for them
+//   - unpacked.go: code that a command line has made from its input
 //   - readonly.go, machinefs.go: the paths of the machine that a command line must not try to write
 //   - machinelocks.go: its locks on those
 //   - uninstalled.go: the programs that it has tried to start in vain
 //   - hanging.go: paths of the machine that do not answer
-//   - warmadvice.go: when a trial suggests a warm start
+//   - warmroom.go: the memory of the warm sandboxes that wait
 //   - warmturns.go: how many sandboxes a warm script gets; warmsettings.go: when it imports again
 //   - usage.go, cgroup.go: CPU time and memory; scratch.go: a /tmp on a disk
 //   - network.go, relay.go: the loopback interface, and connections to the outside

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"runtime"
 	"slices"
 	"strconv"
 	"sync"
@@ -9,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/sysmem"
 	"github.com/wakefs/wakefs/triggers/command/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -50,10 +50,12 @@ type purpose struct {
 type Kept struct {
 	forever bool // no timeout ends a sandbox; for tests
 
-	mu     sync.Mutex // held while a sandbox ends, so that none is left after Clear
-	epoch  int
-	asleep []*sandbox // the oldest first
-	warm   map[purpose]*warmQueue
+	mu       sync.Mutex // held while a sandbox ends, so that none is left after Clear
+	epoch    int
+	asleep   []*sandbox // the oldest first
+	warm     map[purpose]*warmQueue
+	warmRoom int64    // see roomLocked; 0 until it is needed
+	evicted  []string // the versions whose warm sandboxes have ended for lack of memory, oldest first
 }
 
 // Clear ends the sandboxes that wait. Those that have a program now end with it.
@@ -153,8 +155,9 @@ func (k *Kept) put(s *sandbox) {
 		s.discard()
 		return
 	}
-	if len(k.asleep) >= max(8, 2*runtime.NumCPU()) {
-		k.removeLocked(0).discard()
+	if !k.makeRoomLocked(s) {
+		s.discard()
+		return
 	}
 
 	k.asleep = append(k.asleep, s)
@@ -176,6 +179,9 @@ func (k *Kept) review(s *sandbox, hasRoom bool) {
 		s.idle.Reset(k.timeout(maxIdle))
 		return
 	}
+	if !hasRoom {
+		k.noteEvictedLocked(s)
+	}
 	k.removeLocked(i).discard()
 }
 
@@ -190,6 +196,7 @@ func (k *Kept) Shrink() {
 	defer k.mu.Unlock()
 	for i := len(k.asleep) - 1; i >= 0; i-- {
 		if k.asleep[i].waited > 0 {
+			k.noteEvictedLocked(k.asleep[i])
 			k.removeLocked(i).discard()
 		}
 	}
@@ -210,14 +217,14 @@ func (s *sandbox) restorePolicy() bool {
 }
 
 // whyNotKept returns why the init process could not tell that a program has left nothing, or "".
-func whyNotKept(spec *Spec, binds []sandboxinit.Bind) string {
+func whyNotKept(spec *Spec, binds []sandboxinit.Bind) funcapi.ColdCause {
 	switch {
 	case spec.Loopback || len(spec.TCP) > 0:
-		return "the function uses the network"
+		return funcapi.ColdNetwork
 	case spec.Scratch > 0:
-		return "the function has scratch space"
+		return funcapi.ColdScratch
 	case slices.ContainsFunc(binds, func(b sandboxinit.Bind) bool { return script.Within(b.Path, "/tmp") }):
-		return "the function reads a path below the machine's /tmp"
+		return funcapi.ColdTmp
 	}
 	return ""
 }

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/command/image"
 	"github.com/wakefs/wakefs/triggers/command/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -177,6 +178,9 @@ func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*P
 	if j.Script > 0 && whyNew != "" {
 		j.Script, p.cold = 0, whyNew
 	}
+	if j.Script > 0 && p.kept != nil && p.kept.wasEvicted(call.Version) && !p.warm {
+		p.cold = funcapi.ColdMemory
+	}
 	return p.launch(l, spec, call, t)
 }
 
@@ -234,7 +238,7 @@ func (p *Process) begin(l *Launcher, spec *Spec, call Call, t *typed) error {
 		p.view.owner.Gid = uint32(p.plan.Image.GID)
 	}
 	p.hasDirs = make(chan struct{})
-	p.view.mayHoldLock = p.mayHoldLock
+	p.view.mayHoldLock, p.view.procLink = p.mayHoldLock, p.procLink
 
 	if p.init != nil {
 		p.conn.attach(p.view)

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/command/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -27,16 +28,17 @@ type Process struct {
 	relay   *relay
 	endTurn func() // see Kept.awaitTurn
 
-	cold         string // why a script cannot start warm in this sandbox
-	scratchLimit int64  // bytes
+	cold         funcapi.ColdCause // why its script has no warm parent, as far as the node knows that
+	scratchLimit int64             // bytes
 	complaints   complaints
 	hasPrinted   bool // to its standard output
 
-	hasDirs chan struct{}       // closed when sandbox.dirs no longer changes
-	done    chan struct{}       // closed when no process or open file of the program is left
-	result  sandboxinit.Message // valid after done
-	notes   []string            // of the view; valid after done
-	loss    loss                // valid after done
+	hasDirs     chan struct{}       // closed when sandbox.dirs no longer changes
+	done        chan struct{}       // closed when no process or open file of the program is left
+	result      sandboxinit.Message // valid after done
+	notes       []string            // of the view; valid after done
+	loss        loss                // valid after done
+	madeNothing bool                // valid after done
 
 	mu    sync.Mutex // a leaf lock
 	usage Usage
@@ -95,6 +97,7 @@ func (p *Process) Wait() (wake.Exit, error) {
 	defer p.mu.Unlock()
 	exit := wake.Exit{Code: p.result.Status.ExitStatus(), Hidden: p.view.hidden, Used: wake.Budget{CPU: p.usage.CPU}}
 	exit.TookAnother = p.view.tookAnother()
+	exit.MadeNothing = p.madeNothing && !p.relay.hasSent.Load()
 	if p.result.Status.Signaled() {
 		exit.Signal = p.result.Status.Signal().String()
 	}
@@ -107,8 +110,8 @@ func (p *Process) Wait() (wake.Exit, error) {
 		return exit, errKilled(p.result.Killed)
 	case exit.Code == 0 && p.complaints.err != nil:
 		return exit, p.complaints.err
-	case exit.Code == 0 && p.leavesNothing() && p.loss.refused != "":
-		return exit, errLosesInput(p.loss)
+	case exit.Code == 0 && p.result.Error == "":
+		return exit, p.checkLoss()
 	case p.result.Error == "":
 		return exit, nil
 	case p.result.Sandbox:
@@ -125,17 +128,13 @@ func (p *Process) Notes() []string {
 	if d := p.Discarded(); d.Count > 0 {
 		notes = append(notes, d.note(isTyped))
 	}
-	if input := p.DiscardedInput(); input != "" && p.result.Status == 0 {
-		notes = append(notes, fmt.Sprintf("removed %q, and left nothing of it in wakefs, or could not save it elsewhere", input))
-	}
 	if note := noteKilled(p.result.Killed); note != "" {
 		notes = append(notes, note)
 	}
-	if why := cmp.Or(p.cold, p.result.Cold); why != "" {
-		notes = append(notes, fmt.Sprintf("ran without --warm, because %s", why))
-	}
-	if note := p.view.suggestWarm(p.job); note != "" {
-		notes = append(notes, note)
+	if p.cold != "" {
+		notes = append(notes, "did not start warm, because "+p.cold.Text())
+	} else if p.result.Cold != "" {
+		notes = append(notes, "did not start warm, because "+p.result.Cold)
 	}
 	if p.result.Unwatched != "" {
 		notes = append(notes, noteUnwatched(p.result.Unwatched))
@@ -147,6 +146,15 @@ func (p *Process) Notes() []string {
 		notes = append(notes, noteTakenBack(p.view.removed))
 	}
 	return notes
+}
+
+// Cold returns why a script that asks for a warm start has not got one, or "". Wait must have
+// returned.
+func (p *Process) Cold() funcapi.ColdCause {
+	if p.result.Cold != "" {
+		return funcapi.ColdImports
+	}
+	return p.cold
 }
 
 // Discarded returns the files that the program has left in its /tmp. Wait must have returned.
@@ -171,6 +179,7 @@ func (p *Process) supervise() {
 			p.warm = p.job.Script > 0 && p.result.Cold == ""
 			if p.result.NewParent != 0 {
 				p.sighted = p.view.sightingsOf(p.result.NewParent)
+				p.memory = p.measure()
 			}
 			p.kept.put(p.sandbox)
 			return
@@ -254,7 +263,7 @@ func (p *Process) finishView() {
 	p.view.finish()
 	d := p.view.differences()
 	_ = p.view.abort(cmp.Or(p.view.checkRefused(p.machine.takeRefused()), p.view.checkWithheld(d), p.view.checkMachine(d)))
-	p.loss = p.view.findLoss(d)
+	p.loss, p.madeNothing = p.view.findLoss(d), p.view.madeNothing()
 	p.notes = d.notes(p.view.typed != nil, p.result.Done && p.result.Status == 0 && !p.view.failed)
 	p.view.call.Lock.Unlock()
 

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -22,6 +23,9 @@ type relay struct {
 	// slots has an element for each open connection. Further ones wait: a program does not learn
 	// when the node has finished with a connection that it has closed.
 	slots chan struct{}
+	// hasSent is set once a server has taken data from the program, and hasMissed once a connection
+	// could not be made.
+	hasSent, hasMissed atomic.Bool
 
 	killed context.Context // ends when the program is killed, and breaks all connections
 	kill   context.CancelFunc
@@ -122,6 +126,7 @@ func (r *relay) connect(program *net.TCPConn, destination string) {
 	}
 	server, err := r.call.Dial(r.killed, destination)
 	if err != nil {
+		r.hasMissed.Store(true)
 		reset()
 		return
 	}
@@ -139,7 +144,7 @@ func (r *relay) connect(program *net.TCPConn, destination string) {
 		}
 	}()
 	// If a write fails, the other goroutine gets the server's last words, and then the error.
-	if readErr, _ := r.copy(server, program, Meter.CountWrite); readErr == io.EOF || readErr == nil {
+	if readErr, _ := r.copy(sender{server, &r.hasSent}, program, Meter.CountWrite); readErr == io.EOF || readErr == nil {
 		_ = server.CloseWrite() // a failure shows in the other direction too
 		select {
 		case <-received:
@@ -148,6 +153,20 @@ func (r *relay) connect(program *net.TCPConn, destination string) {
 	}
 	server.Close()
 	<-received
+}
+
+// A sender records that a write has succeeded.
+type sender struct {
+	to      io.Writer
+	hasSent *atomic.Bool
+}
+
+func (s sender) Write(p []byte) (int, error) {
+	n, err := s.to.Write(p)
+	if err == nil {
+		s.hasSent.Store(true)
+	}
+	return n, err
 }
 
 // relayBuffer is the size of the buffer for one direction of a connection, in bytes.

@@ -5,9 +5,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path"
 	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/triggers/command/terminal"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -15,19 +19,20 @@ import (
 )
 
 // No observer sees every write that a sandbox refuses, so this file guards the loss itself. A
-// command line that removes its file, and leaves nothing of it in wakefs, fails if any write was
-// refused. Otherwise its caller warns.
+// command line fails if it removes its file and saves nothing of it, unless it is a filter. A
+// result may be a mere receipt, so it also fails if it removes its file after a refused write.
 //
 // Moving a file into the sandbox's /tmp is a copy and a removal. The transaction would keep the
 // removal and not the copy. So any command fails if /tmp ends up with a file that it has removed.
 
-// A loss is an input that a command line has removed, and has neither moved nor linked.
+// A loss is an input that a command line has removed, or has moved into its state.
 type loss struct {
 	path      string // empty if there is none
-	wasRead   bool
-	hasResult bool   // it has written a file after it read the input
+	stored    string // where the state has that file now, or ""
+	wasRead   bool   // it has read a file that it handles
+	hasResult bool   // it has written a file after that, or has moved an input to a folder
 	refused   string // a path where it has tried to write, or ""
-	isSuspect bool   // it may have tried to save the input elsewhere, and written a receipt
+	suspect   string // such a path at which it may have tried to save the input, or ""
 }
 
 // noteRefused records any write that the sandbox has refused.
@@ -37,51 +42,141 @@ func (v *view) noteRefused(p string) {
 	}
 }
 
-// findLoss is called when the program has ended. Any file that it has written after it read its
-// input counts as derived from that, except for a cache, and a log beside its script.
+// findLoss is called when the program has ended. Any file that it has written after it read a file
+// that it handles counts as derived from that, except for a cache, a log beside its script, and a
+// copy of the input there.
 func (v *view) findLoss(d *differences) (l loss) {
+	sizes := map[int64]bool{} // of the inputs that are gone
 	for _, n := range v.nodes[1:] {
-		p := n.path()
-		isLog := n.isAppended && v.layers.InState(p)
-		l.hasResult = l.hasResult || (n.derived && p != "" && !isLog && !isCache(p) && !script.Within(p, wake.WorkDir))
-		switch {
-		case n.inputPath == "" || n.inputPath == p:
-		case p != "":
-			return loss{}
-		case n.attr.Nlink == 0 && n.attr.Size > 0 && v.nodeAt(n.inputPath) == nil:
-			l.path, l.wasRead = cmp.Or(l.path, n.inputPath), v.readInput
+		if v.isLost(n) {
+			l.path, sizes[n.attr.Size] = cmp.Or(l.path, n.inputPath), true
 		}
 	}
 	if l.path == "" {
 		return l
 	}
 
+	firstRead := v.firstReadOfHandled()
+	l.wasRead = firstRead != never
+	for _, n := range v.nodes[1:] {
+		p := n.path()
+		inState := v.layers.InState(p)
+		switch {
+		case p == "" || script.Within(p, wake.WorkDir):
+		case inState && (n.inputPath != "" || n.written && !n.isAppended && sizes[n.attr.Size]):
+			l.stored = cmp.Or(l.stored, p)
+		case isCache(p) || inState && n.isAppended:
+		case n.lastWrite >= firstRead || n.inputPath != "" && n.inputPath != p:
+			l.hasResult = true
+		}
+	}
+
 	// A write into a hidden folder of the machine ends with the lookup of that. Libraries look into
 	// some of them too.
 	for _, p := range d.onMachine {
-		l.isSuspect = l.isSuspect || !withinAny(p, v.typed.Without)
-		if !v.readInput || !slices.Contains(libraryDirs, p) {
+		if !withinAny(p, v.typed.Without) {
+			l.suspect = cmp.Or(l.suspect, p)
+		}
+		if !l.wasRead || !slices.Contains(libraryDirs, p) {
 			v.noteRefused(p)
 		}
 	}
 	for _, p := range v.misses.anyWrites {
-		l.refused, l.isSuspect = cmp.Or(l.refused, p), l.isSuspect || !isDispensable(p)
+		l.refused = cmp.Or(l.refused, p)
+		if !isDispensable(p) {
+			l.suspect = cmp.Or(l.suspect, p)
+		}
 	}
 	return l
 }
 
-// leavesNothing reports whether a command line that has ended has removed its file without a trace.
-func (p *Process) leavesNothing() bool {
-	isPrinted := p.loss.wasRead && p.hasPrinted && p.view.typed.savesOutput
-	return p.loss.path != "" && !p.loss.hasResult && !isPrinted
+// isLost reports whether a node is an input with content that no folder of the user has any more.
+// A file that goes with the call's file counts only if that one has left too.
+func (v *view) isLost(n *node) bool {
+	if n.inputPath == "" || n.attr.Size == 0 || v.nodeAt(n.inputPath) != nil {
+		return false
+	}
+
+	p := n.path()
+	isGone := p == "" && n.attr.Nlink == 0 || v.layers.InState(p)
+	return isGone && (script.Within(n.inputPath, v.from[0]) || v.hasLeft(v.from[0]))
 }
 
-// DiscardedInput returns the file that a command line which has ended may have lost, or "".
-func (p *Process) DiscardedInput() string {
-	if p.leavesNothing() || p.loss.isSuspect {
-		return p.loss.path
+// hasLeft reports whether the program has moved or removed a path, or a directory above it.
+func (v *view) hasLeft(p string) bool {
+	return slices.ContainsFunc(v.removed, func(r removal) bool { return script.Within(p, r.path) })
+}
+
+// never is later than any value of view.reads.
+const never = math.MaxUint64
+
+// firstReadOfHandled returns when the program first read an input, or another file that it has
+// moved or removed, such as a part of a summary whose own file is only a marker.
+func (v *view) firstReadOfHandled() uint64 {
+	first := uint64(never)
+	for _, n := range v.nodes[1:] {
+		if n.firstRead > 0 && (n.inputPath != "" || n.isMoved) {
+			first = min(first, n.firstRead)
+		}
 	}
-	return ""
+	return first
+}
+
+// checkLoss returns an error if a command line that has exited with 0 would lose its file.
+func (p *Process) checkLoss() error {
+	l, t := p.loss, p.view.typed
+	if l.path == "" {
+		return nil
+	}
+
+	isSent := p.relay.hasSent.Load() || p.hasPrinted && t.savesOutput
+	isSaved := l.hasResult || l.wasRead && isSent
+	switch {
+	case p.relay.hasMissed.Load() && !p.relay.hasSent.Load():
+		return errUnsentInput(l.path)
+	case l.stored != "" && (isSaved || t.isFilter):
+		return nil
+	case l.stored != "":
+		return errStoresInput(l)
+	case !isSaved && l.refused != "":
+		return errLosesInput(l.path, l.refused)
+	case !isSaved && !t.isFilter:
+		return errRemovesInput(l.path)
+	case isSaved && l.suspect != "":
+		return errLosesInput(l.path, l.suspect)
+	}
+	return nil
+}
+
+// madeNothing is wake.Exit.MadeNothing, apart from the network.
+func (v *view) madeNothing() bool {
+	if v.typed == nil || len(v.from) == 0 || len(v.removed) > 0 {
+		return false
+	}
+
+	changed := v.scope.givens.attrs[v.from[0]].ChangeTime
+	stem, _, _ := strings.Cut(strings.TrimLeft(path.Base(v.from[0]), "."), ".")
+
+	return !slices.ContainsFunc(v.nodes[1:], func(n *node) bool {
+		p := n.path()
+		if p == "" || script.Within(v.typed.results, p) || script.Within(p, wake.WorkDir) || v.layers.InState(p) && isCache(p) {
+			return false
+		}
+
+		isChanged := n.written || n.created || n.links() > 1 || n.chosen != (wake.Change{})
+		rest, isResult := strings.CutPrefix(p, v.typed.results+"/")
+		isOwnResult := isResult && n.inputPath == "" && n.attr.Ino != 0 && isNamedAfter(rest, stem)
+		return isChanged || isOwnResult && n.attr.ChangeTime.After(changed)
+	})
+}
+
+// isNamedAfter reports whether a name in a path begins with a stem, which ends a word there.
+func isNamedAfter(p, stem string) bool {
+	return slices.ContainsFunc(strings.Split(p, "/"), func(name string) bool {
+		rest, hasStem := strings.CutPrefix(name, stem)
+		next, _ := utf8.DecodeRuneInString(rest)
+		return hasStem && !unicode.IsLetter(next) && !unicode.IsDigit(next)
+	})
 }
 
 // tookAnother is wake.Exit.TookAnother.

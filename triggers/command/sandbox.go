@@ -34,6 +34,7 @@ type sandbox struct {
 	cpu     time.Duration // what its earlier programs have used
 	warm    bool          // it has a parent that has made a script's imports
 	sighted []sighting    // by that parent
+	memory  int64         // bytes that it holds with that parent
 	idle    *time.Timer
 	waited  time.Duration // for a program, in whole maxIdle
 

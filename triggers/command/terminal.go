@@ -19,6 +19,8 @@ type typed struct {
 	realHome    string // see Policy.Home
 	wantsWarm   bool
 	savesOutput bool
+	isFilter    bool
+	results     string                 // see wake.Cmd
 	hasProgram  func(name string) bool // reports whether its PATH leads to one on this node
 	layout
 
@@ -46,7 +48,10 @@ func typedOf(spec *Spec, call Call) (*typed, error) {
 	if err != nil {
 		return nil, errRecord(spec.Terminal.Record, err)
 	}
-	return &typed{Terminal: t, wantsWarm: spec.Terminal.Warm, savesOutput: spec.Terminal.SavesOutput}, nil
+	return &typed{
+		Terminal: t, wantsWarm: spec.Terminal.Warm, savesOutput: spec.Terminal.SavesOutput, isFilter: spec.Terminal.Filter,
+		results: spec.Results,
+	}, nil
 }
 
 // adjust gives the program its folders.

@@ -87,6 +87,9 @@ func explain(err error, isTyped bool) error {
 	case overlay.ChangedCode:
 		return permanentf("an earlier call has changed the code %q, which a sender could do too; "+
 			"remove %q, and keep data in a file with an ending such as .txt", r.Label, r.Path)
+	case overlay.ReplacedCode:
+		return permanentf("it reads the code %q, which it has changed after it read its input, as a sender's archive could; "+
+			"unpack into another folder, and keep data in a file with an ending such as .txt", r.Label)
 	case overlay.Sent:
 		return permanentf("it reads %q, which was not copied into the function, and which a sender may have chosen; remove %q, "+
 			"or if only the command itself writes that, %s --without %s", r.Label, r.Path, repeatNew, flagValue(terminal.Top(r.Label)))
@@ -137,10 +140,32 @@ func errLacksMachine(p string) error {
 		"%s --with %s, or with --without %[3]s to do without it. If it writes there, %s", p, repeatNew, flagValue(p), toWriteInWakefs)
 }
 
-func errLosesInput(l loss) error {
-	return permanentf("it removes %q and leaves nothing of it in wakefs, after the sandbox has kept it from writing at or "+
-		"below %q, so the file stays; %s. If it does not save the file there, use --without %s",
-		l.path, l.refused, toWriteInWakefs, flagValue(l.refused))
+func errLosesInput(input, refused string) error {
+	return permanentf("it removes %q after the sandbox has kept it from writing at or below %q, so the file stays; %s. "+
+		"If it does not save the file there, use --without %s", input, refused, toWriteInWakefs, flagValue(refused))
+}
+
+func errRemovesInput(input string) error {
+	return permanentf("it removes %q and saves nothing of it, so the file stays; see what it printed. "+
+		"If it is meant to delete files, %s --filter", input, repeatNew)
+}
+
+// errUnsentInput is not permanent, so that the call waits for the server.
+func errUnsentInput(input string) error {
+	return fmt.Errorf("it removes %q although it could not reach its server, so the file stays", input)
+}
+
+func errStoresInput(l loss) error {
+	return permanentf("it only moves %q beside its script or into its home folder, which would hide the file in %q, "+
+		"so the file stays; %s, or with --filter to keep the file there", l.path, l.stored, toWriteInWakefs)
+}
+
+func errUnpacked(name, label string) error {
+	advice := "unpack into a folder in which no interpreter runs, such as a subfolder of {out}"
+	if label != "" {
+		advice += ", or if only the command itself writes that file, " + repeatNew + " --without " + flagValue(terminal.Top(label))
+	}
+	return permanentf("it loads the code %q, which it has made after it read its input, and which a sender may have chosen; %s", name, advice)
 }
 
 // ErrUninstalled is the cause of the error for a program that the terminal has and the node lacks.

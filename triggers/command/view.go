@@ -14,7 +14,6 @@ import (
 
 	"github.com/wakefs/wakefs/triggers/command/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/command/overlay"
-	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -29,6 +28,7 @@ type view struct {
 	owner       fuse.Owner // of every file, for the program; the Host checks the real permissions
 	fail        func(error)
 	mayHoldLock func(pid uint32) bool
+	procLink    func(pid uint32, name string) string
 	started     time.Time
 
 	nodes     []*node // see node; the ops budget bounds their number
@@ -51,7 +51,8 @@ type view struct {
 	concealed map[string]bool // implied paths that it must not see; true if it may replace one
 	sightings []sighting      // see warmsettings.go
 	usedMount bool            // it has followed the terminal's mount point
-	readInput bool            // it has read a node that has an inputPath
+	readInput bool            // it has read the first of from, or a file in that folder
+	reads     uint64          // how many reads it has made, as a clock for findLoss
 	failed    bool            // every further change is refused
 }
 
@@ -72,7 +73,7 @@ type node struct {
 	special    uint32 // the type bits of such a socket or pipe, or 0
 
 	standsFor string // its path, if its names do not give that; see aboveDir and volumes.go
-	inputPath string // where it was, if it is the file of a command line or a part of it
+	inputPath string // where it was, if it is among the files that a command line handles
 	isStub    bool   // see findUninstalled
 	inResults bool   // the program has reached it through overlay.ResultsDir
 
@@ -88,7 +89,8 @@ type node struct {
 	written     bool        // its content has changed
 	newAppender bool        // see takeTurnIfLocked
 	isMoved     bool        // or removed
-	derived     bool        // see findLoss
+	firstRead   uint64      // view.reads after its first read, or 0
+	lastWrite   uint64      // view.reads at its last write
 	isAppended  bool        // the program has opened it with O_APPEND
 	chosen      wake.Change // its mode and owner, as a command line has set them
 	unchosen    fs.FileMode // its permissions before that
@@ -347,7 +349,7 @@ func (v *view) findInHost(dir *node, name string) (*node, error) {
 		n.attr.Size += g.Skip
 	}
 	n.visible, n.missing = n.visible || visible, missing
-	if v.typed != nil && len(v.from) > 0 && script.Within(p, v.from[0]) && a.Mode.IsRegular() && !isKnown {
+	if v.typed != nil && a.Mode.IsRegular() && !isKnown && withinAny(p, v.from) {
 		n.inputPath = p
 	}
 	n.implied, n.program = implied, n.program || program

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -76,6 +77,9 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 	}
 	if v.guards.Of(n.fileID()) != nil && in.Flags&unix.O_ACCMODE == unix.O_RDONLY {
 		return v.status(v.checkRead(n))
+	}
+	if in.Flags&unix.O_ACCMODE == unix.O_RDONLY && v.abort(v.checkUnpacked(n, in.Pid, in.Flags)) != nil {
+		return fuse.EIO
 	}
 	if in.Flags&unix.O_ACCMODE != unix.O_RDONLY {
 		if err := n.mayChange(); err != nil {
@@ -203,7 +207,9 @@ func (v *view) Read(_ <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadRe
 		return nil, v.status(err)
 	}
 
-	n.read, v.readInput = true, v.readInput || n.inputPath != ""
+	v.reads++
+	n.read, n.firstRead = true, cmp.Or(n.firstRead, v.reads)
+	v.readInput = v.readInput || n.inputPath != "" && script.Within(n.inputPath, v.from[0])
 	v.noteRead(n)
 	if n.mayBeRead {
 		if err := v.noteSource(n, unix.O_RDONLY); err != nil {
@@ -245,7 +251,7 @@ func (v *view) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, 
 		return 0, v.status(v.checkRead(n))
 	}
 	v.guards.NoteWritten(n.fileID())
-	n.derived = v.readInput
+	n.lastWrite = v.reads
 	if _, err := n.file.WriteAt(data, offset); err != nil {
 		v.lost(n, "write", err)
 		return 0, fuse.EIO

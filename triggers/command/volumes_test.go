@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -56,53 +55,6 @@ func TestSentModuleInTheCurrentFolderIsNotRead(t *testing.T) {
 		spec.Paths, spec.Terminal.Volumes = []string{"/in"}, []wake.Volume{{Path: "/mnt", Folder: "/", Direct: true}}
 		if out, _, err := w.run(spec); !strings.Contains(fmt.Sprint(err), "a sender may have chosen") {
 			t.Errorf("%s: %q, %v", name, out, err)
-		}
-	}
-}
-
-// sourcelessHost gives results no permissions, so their sources may be gone.
-type sourcelessHost struct{ *testhost.Host }
-
-func (sourcelessHost) RestrictResult(string, []string) error { return nil }
-
-func TestDiscardedInput(t *testing.T) {
-	t.Parallel()
-	const kept, warns, fails = "kept", "warns", "fails"
-	dir := machineDir(t)
-	for script, want := range map[string]string{
-		"rm /in/a": warns,
-		"grep -q x /in/a; echo dropped >>log; rm /in/a":              warns,
-		"mv /in/a /out/a; rm /out/a":                                 warns,
-		"touch $D/a.lock; rm /in/a":                                  fails,
-		"mkdir /run/a; date >/out/b; rm /in/a":                       fails,
-		"n=$(wc </in/a); mkdir /run/a; echo $n >>/out/log; rm /in/a": warns,
-		"touch $D/a.lock; gzip /in/a":                                kept,
-		"touch $D/a.lock; mv /in/a /out/":                            kept,
-		"ln /in/a /out/a; rm /in/a":                                  kept,
-		"wc /in/a >>/out/all; rm /in/a":                              kept,
-	} {
-		w := newWorld(t, map[string]string{"/in/a": "text"}, dir)
-		w.call.Host = sourcelessHost{testhost.Of(w.Host)}
-		spec := w.commandLine(`at "~/" "/home/ada"`, "set +e; "+script+"; true", "/in")
-		spec.Env, spec.NodePaths, spec.From, spec.Results = []string{"D=" + dir}, []string{dir}, []string{"/in/a"}, "/out"
-
-		p, err := w.launcher.Start(&spec, w.call)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for p.Next(cacheTimeout).Kind != Ended {
-		}
-		_, err = p.Wait()
-
-		got := kept
-		if p.DiscardedInput() == "/in/a" {
-			got = warns
-		}
-		if strings.Contains(fmt.Sprint(err), `it removes "/in/a"`) {
-			got, err = fails, nil
-		}
-		if got != want || err != nil {
-			t.Errorf("%s: %s, %v", script, got, err)
 		}
 	}
 }

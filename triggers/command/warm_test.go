@@ -76,6 +76,18 @@ func TestWarmModuleIsLikeACold(t *testing.T) {
 	}
 }
 
+// A script that looks for other copies of itself must find what it finds after a cold start.
+func TestWarmParentIsNoCopyOfItsScript(t *testing.T) {
+	t.Parallel()
+	const script = `import glob
+for at in glob.glob("/proc/[0-9]*/"):
+    name, line = open(at + "comm").read(), open(at + "cmdline", "rb").read().replace(b"\0", b" ")
+    if "python" in name or b"a.py" in line:
+        print(name, line)
+`
+	wantLikeCold(t, "the processes", map[string]string{"/.function/a.py": script}, "-u", "a.py")
+}
+
 func TestWarmStartHasNewRandomNumbers(t *testing.T) {
 	t.Parallel()
 	w := keptWorld(t, map[string]string{"/.function/a.py": "import os, random\nprint(os.getppid(), random.random())\n"})
@@ -234,7 +246,7 @@ func TestWarmStartGivesWay(t *testing.T) {
 		_, err = p.Wait()
 
 		notes := strings.Join(p.Notes(), "\n")
-		if err != nil || string(out) != "ran\n" || !strings.Contains(notes, want) || strings.Contains(notes, "--warm") != (want != "") {
+		if err != nil || string(out) != "ran\n" || !strings.Contains(notes, want) || strings.Contains(notes, "start warm") != (want != "") {
 			t.Errorf("%s: %v, %q\n%s", library, err, out, notes)
 		}
 	}

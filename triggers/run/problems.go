@@ -13,7 +13,6 @@ import (
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/wake"
-	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 // ownProblems implements wake.ProblemSetter for one run of a function. It collects what the
@@ -58,9 +57,6 @@ func (p *ownProblems) SetProblem(name, text string) error {
 		return fmt.Errorf("set problem %q: %v", name, p.loadErr) // not %w: no cause may pass for a misuse
 	}
 
-	if name == worker.DiscardProblem && text != "" && textOf(p.latest, name) != "" {
-		return nil // it goes on naming the first file
-	}
 	p.latest = withProblem(p.latest, funcapi.Problem{Name: name, Text: text, Since: p.now})
 	if textOf(p.latest, name) != text {
 		return fmt.Errorf("set problem %q: %w: a function has at most %d problems; name several things in one text",
@@ -139,15 +135,4 @@ func (r *Runner) storeProblems(ctx context.Context, t *fs.Trigger, p *ownProblem
 		}
 	}
 	return lines, nil
-}
-
-// DismissDiscards ends the warning that a function's command discards its input, if it has one,
-// until the function is deployed again.
-func DismissDiscards(ctx context.Context, m fs.Meta, t *fs.Trigger, now int64) error {
-	return registry.ChangeProblems(ctx, m, t, now, func(list []funcapi.Problem) []funcapi.Problem {
-		for i := range list {
-			list[i].Dismissed = list[i].Name == worker.DiscardProblem
-		}
-		return list
-	})
 }

@@ -252,7 +252,7 @@ func (r *Runner) programOf(ctx context.Context, q *Task) (*script.Program, error
 // MergeAttempt adds the results of an attempt on another node.
 func MergeAttempt(e *funcapi.Entry, x *funcapi.Entry) {
 	e.Wall, e.CPU, e.Memory, e.Read, e.Written, e.Ops, e.Output = x.Wall, x.CPU, x.Memory, x.Read, x.Written, x.Ops, x.Output
-	e.Effects, e.Wrote, e.Again, e.Rejected = x.Effects, x.Wrote, x.Again, x.Rejected
+	e.Effects, e.Wrote, e.Again, e.Rejected, e.Cold = x.Effects, x.Wrote, x.Again, x.Rejected, x.Cold
 	e.ReadNear, e.ReadFar = e.ReadNear+x.ReadNear, e.ReadFar+x.ReadFar
 	e.HTTP = append(e.HTTP, x.HTTP[:min(len(x.HTTP), maxCalls-len(e.HTTP))]...)
 	e.TCP = append(e.TCP, x.TCP[:min(len(x.TCP), maxCalls-len(e.TCP))]...)

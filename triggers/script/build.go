@@ -21,7 +21,7 @@ import (
 func BuildFile(name string) string { return name + ".build" }
 
 // NewestProtocol returns the newest version of the protocol between a node and a compiled function.
-func NewestProtocol() int { return 7 }
+func NewestProtocol() int { return 8 }
 
 const (
 	// MaxBuildHead limits the first line of a BuildFile, in bytes.

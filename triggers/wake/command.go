@@ -130,6 +130,8 @@ type Terminal struct {
 	Volumes []Volume
 	// SavesOutput says that what the program prints becomes a file.
 	SavesOutput bool
+	// Filter is that of the [Job].
+	Filter bool
 }
 
 // MaxCommand is the maximum size of a Cmd's arguments, environment and paths together, in bytes.
@@ -153,6 +155,9 @@ type Exit struct {
 	// TookAnother says that a command line has not read its file, and has moved or removed one
 	// other file of that folder and ending instead.
 	TookAnother bool
+	// MadeNothing says that a command line has changed no file other than a cache, has sent nothing
+	// to a server, and has found no result that is named after its file and is newer than that.
+	MadeNothing bool
 }
 
 // An ExitError reports that a program failed. What it has written so far is still in place: return

@@ -1,6 +1,7 @@
 package wake
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -65,6 +66,10 @@ type Job struct {
 	// Expect lists files that the program must make, or else the job fails. The last element of a
 	// path may have a *. A relative path starts at {out}. An earlier result does not count.
 	Expect []string
+	// Filter says that the program means to drop files. Otherwise the job fails if the program
+	// removes its file and saves nothing of it, only moves the file into State, or is given {out}
+	// and writes nothing.
+	Filter bool
 
 	// Done is the folder into which the file moves after a success, in the same transaction and
 	// with its subfolder of In. What //wake:needs names with {stem} or {name} moves with it, and
@@ -95,9 +100,10 @@ type Volume struct {
 
 // RunJob runs a job for the file of an event. Results get the permissions of that file, of the
 // others in its folder that the arguments name, and of all that //wake:needs names. A folder stands
-// for all files in it. A file whose name would be taken for an option is a permanent error. So is a
-// program that exits with 0 and writes nothing, but leaves an outdated result such as
-// {out}/{stem}.mp3 as it was, and names it on standard error.
+// for all files in it. A file whose name would be taken for an option, or could change the meaning
+// of a longer argument such as a URL, is a permanent error. So is a program that exits with 0 and
+// writes nothing, but leaves an outdated result such as {out}/{stem}.mp3 as it was, and names it on
+// standard error.
 func (c *Context) RunJob(e Event, job Job) error {
 	if len(job.Command) == 0 {
 		return Permanent(errors.New("the Job has no Command"))
@@ -133,7 +139,7 @@ func (c *Context) RunJob(e Event, job Job) error {
 }
 
 func (r *jobRun) runAndCheck() error {
-	if err := r.checkOptions(); err != nil {
+	if err := cmp.Or(r.checkOptions(), r.checkNames()); err != nil {
 		return Permanent(err)
 	}
 
@@ -141,7 +147,7 @@ func (r *jobRun) runAndCheck() error {
 	if err := r.checkReplaced(earlier, r.run()); err != nil {
 		return err
 	}
-	if err := r.checkExpected(expected); err != nil {
+	if err := cmp.Or(r.checkExpected(expected), r.checkMade(earlier)); err != nil {
 		return err
 	}
 
@@ -161,9 +167,10 @@ type jobRun struct {
 	mates, sources  []string // see unitHost
 
 	// These describe the run of the program.
-	printed   int64  // bytes of standard output
-	wrote     bool   // to a file or a connection
-	complaint string // the end of its standard error
+	printed     int64  // bytes of standard output
+	wrote       bool   // to a file or a connection
+	madeNothing bool   // see Exit
+	complaint   string // the end of its standard error
 }
 
 var jobPlaceholder = regexp.MustCompile(`[$\\]?\{[A-Za-z_]\w*\}`)
@@ -218,20 +225,6 @@ func (r *jobRun) replace(word, file, out string) string {
 		}
 		return strings.TrimPrefix(found, `\`)
 	})
-}
-
-// checkOptions returns an error if the file's name would make an argument an option, or the @FILE
-// from which many programs read options.
-func (r *jobRun) checkOptions() error {
-	for i, word := range r.Command {
-		arg := r.spell(word)
-		isOption := strings.HasPrefix(arg, "-") && !slices.Contains(r.Command[:i], "--")
-		if strings.HasPrefix(word, "{") && (isOption || strings.HasPrefix(arg, "@")) {
-			return fmt.Errorf("%s would be %q, which %s could take for an option; rename the file, "+
-				"or join the argument to its option, as in --label=%[1]s", word, arg, r.Command[0])
-		}
-	}
-	return nil
 }
 
 var ownResult = regexp.MustCompile(`\{out\}/.*\{(?:name|stem)\}.*`)
@@ -318,7 +311,7 @@ func (r *jobRun) command() (*Cmd, error) {
 			cmd.Terminal.Volumes[i].Folder = r.fill(v.Folder)
 		}
 	}
-	cmd.Terminal.SavesOutput = r.Stdout != ""
+	cmd.Terminal.SavesOutput, cmd.Terminal.Filter = r.Stdout != "", r.Filter
 
 	for _, word := range r.Command[1:] {
 		cmd.Args = append(cmd.Args, r.spell(word))
@@ -415,6 +408,7 @@ func (r *jobRun) observe(cmd *Cmd, output io.Writer) error {
 	}
 	r.printed = stdout.bytes
 	r.wrote = r.c.written.Load() > before
+	r.madeNothing = cmd.exit.MadeNothing
 	r.complaint = string(tail.last)
 	if exit, ok := errors.AsType[*ExitError](err); ok {
 		exit.inJob = true

@@ -38,6 +38,72 @@ func TestJobArguments(t *testing.T) {
 	}
 }
 
+func TestJobKeepsANameFromBecomingSyntax(t *testing.T) {
+	const ordinary, wild = "Büro März (2)/Übersicht (1).pdf", `Q&A; #1, 50% "o'k" $(x)?.pdf`
+	for _, tt := range []struct {
+		word      string
+		works     []string
+		isRefused []string
+	}{
+		{"{file}", []string{ordinary, wild, "a\nb"}, nil},
+		{"--in={file}", []string{ordinary, wild}, nil},
+		{"@{file}", []string{ordinary, wild}, nil},
+		{"-o{out}/{stem}.pdf", []string{ordinary, wild}, nil},
+		{"{out}/My Scans/{stem} (small).pdf", []string{ordinary, wild}, nil},
+		{"/archive/old-{name}", []string{ordinary, wild}, nil},
+		{"{out}/{stem}-%03d.png", []string{ordinary, "Q&A.mp4"}, []string{"%d.mp4", "%s/a.mp4"}},
+		{"{file}[0]", []string{ordinary}, []string{"a[1].pdf"}},
+		{"{file},{dir}/b", []string{ordinary}, []string{"a,b"}},
+		{"https://h/up/{name}", []string{ordinary, "O'Neil, Ada.pdf", "a&b/c"}, []string{"a?admin=1", "a#", "%2e%2e%2f", "{a,b}"}},
+		{"--url=http://h/?name={stem}&to=me", []string{ordinary}, []string{"a&to=you.x", "a+b", "a,b"}},
+		{"h.example/{name}", []string{ordinary}, []string{"a?b"}},
+		{"/api?name={name}", []string{ordinary}, []string{"a&b"}},
+		{"file=@{file}", []string{ordinary}, []string{"a;type=x", "b,/a"}},
+		{"subtitles={file}", []string{ordinary}, []string{"a,movie=b", "a:b"}},
+		{`{"name": "{name}"}`, []string{ordinary}, []string{`a", "b`, `a\`, "a\nb"}},
+		{"insert into t values('{stem}')", []string{ordinary}, []string{"a'b"}},
+		{"/bin/convert {name}", []string{"Übersicht.pdf"}, []string{"a b", "-rf", "a;b", "`a`"}},
+		{`a;b \{name} ${name}`, []string{wild}, nil},
+	} {
+		for _, name := range slices.Concat(tt.works, tt.isRefused) {
+			w, hasRun := waketest.New(t, map[string]string{"/in&/" + name: ""}), false
+			w.Host.Run = func(*wake.Cmd) int { hasRun = true; return 0 }
+
+			err := w.RunJob(w.Arrive("/in&/"+name), wake.Job{Command: []string{"p", tt.word}, In: "/in&", Out: "/out&"})
+			if want := slices.Contains(tt.works, name); hasRun != want || (err == nil) != want {
+				t.Errorf("%s for %q: %v", tt.word, name, err)
+			}
+		}
+	}
+}
+
+// idleHost has a program that exits with 0, and makes nothing.
+type idleHost struct{ *waketest.Host }
+
+func (idleHost) RunCommand(*wake.Cmd) (wake.Exit, error) { return wake.Exit{MadeNothing: true}, nil }
+
+func TestJobThatMakesNothing(t *testing.T) {
+	for name, tt := range map[string]struct {
+		job   wake.Job
+		fails bool
+	}{
+		"a result":      {wake.Job{Command: []string{"p", "{out}/{stem}.pdf"}}, true},
+		"a folder":      {wake.Job{Command: []string{"p", "--to={out}"}}, true},
+		"a variable":    {wake.Job{Command: []string{"p"}, Env: []string{"TO={out}"}}, true},
+		"a volume":      {wake.Job{Command: []string{"p"}, Volumes: []wake.Volume{{Path: "/to", Folder: "{out}"}}}, true},
+		"a filter":      {wake.Job{Command: []string{"p", "{out}"}, Filter: true}, false},
+		"a checker":     {wake.Job{Command: []string{"p", "{file}", `\{out}`}, Dir: "{out}"}, false},
+		"empty printed": {wake.Job{Command: []string{"p", "{file}"}, Stdout: "{out}/{name}"}, false},
+	} {
+		w := worldWith(t, "/in/a")
+		tt.job.In, tt.job.Out = "/in", "/out"
+		err := wake.NewContext(idleHost{w.Host}, wake.Invocation{Budget: waketest.Budget}).RunJob(w.Arrive("/in/a"), tt.job)
+		if (err != nil) != tt.fails || strings.Contains(fmt.Sprint(err), "--filter") != tt.fails {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 // unitHost is a node that knows the mates of a file, and perhaps its failure.
 type unitHost struct {
 	*waketest.Host

@@ -3,10 +3,11 @@ package wake
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 )
 
-// This file checks Job.Expect.
+// This file checks that the program has made its results.
 
 // An expectation is a file that the program must make.
 type expectation struct {
@@ -47,6 +48,31 @@ func (r *jobRun) checkExpected(list []expectation) error {
 		if !met {
 			return fmt.Errorf("%s has exited with 0, but has not made %q, so nothing of this call is kept; "+
 				"see what it printed, or correct --expect", r.Command[0], x.path)
+		}
+	}
+	return nil
+}
+
+// checkMade returns an error if the program was told where to put a result, and has made nothing.
+// It may skip a file whose earlier result is current.
+func (r *jobRun) checkMade(earlier []expectation) error {
+	if r.Filter || !r.madeNothing || r.Stdout != "" && r.printed > 0 {
+		return nil
+	}
+	if slices.ContainsFunc(earlier, func(x expectation) bool { return r.isCurrent(x.before) }) {
+		return nil
+	}
+
+	words := slices.Concat(r.Command[1:], r.Env)
+	for _, v := range r.Volumes {
+		if !v.ReadOnly {
+			words = append(words, v.Folder)
+		}
+	}
+	for _, word := range words {
+		if slices.Contains(jobPlaceholder.FindAllString(word, -1), "{out}") && r.fill(word) != r.file { // Out may be In
+			return Permanent(fmt.Errorf("%s has exited with 0, but has written nothing, although it was given %q; see what it "+
+				"printed. If some files are meant to have no result, repeat `wakefs function new` with --filter", r.Command[0], r.spell(word)))
 		}
 	}
 	return nil

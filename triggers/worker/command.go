@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/command"
-	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
@@ -72,6 +71,7 @@ func (s *server) onCommand(o protocol.Op, d *protocol.Decoder) error {
 		return err
 	}
 	s.c.PutBool(exit.TookAnother)
+	s.c.PutBool(exit.MadeNothing)
 	return nil
 }
 
@@ -91,28 +91,13 @@ func (s *server) onTerminal(o protocol.Op, d *protocol.Decoder) error {
 		d.Fail("no volume")
 	case o == protocol.OpReadOnly:
 		s.terminal.Volumes[len(s.terminal.Volumes)-1].ReadOnly = true
+	case o == protocol.OpFilter:
+		s.terminal.Filter = true
 	default:
 		s.terminal.SavesOutput = true
 	}
 	return d.End()
 }
-
-// warnOfDiscard gives the function a problem if a call that succeeds has discarded its input. That
-// is the very job of a clean-up on a schedule, and a function with a server has probably sent it.
-func (s *server) warnOfDiscard() error {
-	isMeant := len(s.spec.TCP) > 0 || slices.ContainsFunc(s.spec.Rules, func(r script.Rule) bool { return r.IsPass() })
-	if isMeant || s.notes.discardedInput == "" {
-		return nil
-	}
-
-	return s.host.SetProblem(DiscardProblem, fmt.Sprintf("its command has removed %q, and left nothing of it in wakefs, "+
-		"or could not save it elsewhere. The trash has it as %q, and the log names any further ones. "+
-		"If that is meant, run `wakefs function dismiss %s`",
-		s.notes.discardedInput, "/.past/deleted"+s.notes.discardedInput, s.spec.Name))
-}
-
-// DiscardProblem names the problem of a function whose command has discarded its input.
-const DiscardProblem = "discards-input"
 
 func (s *server) startCommand(d *protocol.Decoder) error {
 	spec := &command.Spec{Args: d.Strings(), Env: d.Strings(), Paths: d.Strings(), From: d.Strings(), Dir: d.Text()}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/command"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
@@ -30,10 +31,9 @@ type notes struct {
 	// misled is set once the function has looked for such a file, or a program has failed because
 	// of its sandbox. The function might go on, with a wrong result.
 	misled error
-	// discardedInput is the first file of which a command line has left nothing.
-	discardedInput string
 	// lacksProgram is set if a command line has started a program that this node lacks.
 	lacksProgram bool
+	cold         funcapi.ColdCause
 }
 
 // installWait is how long such a call waits before it runs again, unless another node takes it.
@@ -51,7 +51,7 @@ func (n *notes) add(spec *command.Spec, p *command.Process) {
 			n.more++
 		}
 	}
-	n.discardedInput = cmp.Or(n.discardedInput, p.DiscardedInput())
+	n.cold = cmp.Or(n.cold, p.Cold())
 	if lost := p.Discarded(); lost.Count > 0 && spec.NamesTmp() {
 		n.expected = lost
 	}
@@ -88,7 +88,7 @@ func (n *notes) apply(o *Outcome) {
 		o.Output += fmt.Sprintf("wakefs: and %d more notes\n", n.more)
 	}
 
-	o.Unfit = n.misled != nil
+	o.Unfit, o.Cold = n.misled != nil, n.cold
 	switch {
 	case n.misled == nil && n.lacksProgram && o.Result == Failed:
 		o.Unfit, o.Permanent, o.RetryAfter = true, false, installWait

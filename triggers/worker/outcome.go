@@ -2,6 +2,8 @@ package worker
 
 import (
 	"time"
+
+	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // A Result says how an invocation ended.
@@ -49,6 +51,8 @@ type Outcome struct {
 	Read    int64 // bytes of file data
 	Written int64 // bytes of file data
 	Ops     int64 // file system calls
+
+	Cold funcapi.ColdCause // of its programs, or ""
 
 	Output    string // what it printed and logged, and the worker's crash output; UTF-8
 	Truncated bool   // Output was cut short

@@ -308,5 +308,6 @@ func usePrograms(c *wake.Context) error {
 func useJob(c *wake.Context) error {
 	job := wake.Job{Command: []string{"sh", "-c", ":"}, In: "/in", Out: "/out", Done: "/done", Expect: []string{"*"}}
 	job.Volumes, job.Stdout = []wake.Volume{{Path: "/mnt/files", Folder: "/", Direct: true, ReadOnly: true}}, "{out}/a"
+	job.Filter = true
 	return c.RunJob(wake.Event{Path: "/in/a"}, job)
 }

@@ -144,12 +144,6 @@ func (r *run) finish(o *Outcome) {
 		o.Output += cutNote
 	}
 	r.server.notes.apply(o)
-	if o.Result != Succeeded {
-		return
-	}
-	if err := r.server.warnOfDiscard(); err != nil {
-		o.Result, o.Reason = Failed, err.Error()
-	}
 }
 
 // exchange loads the script if necessary, starts the handler and serves its calls until it is done.

@@ -122,7 +122,7 @@ func (s *server) dispatch(o protocol.Op, d *protocol.Decoder) error {
 		return s.onStream(o, d)
 	case protocol.OpCommand, protocol.OpCommandNext, protocol.OpCommandInput, protocol.OpCommandKill:
 		return s.onCommand(o, d)
-	case protocol.OpTerminal, protocol.OpVolume, protocol.OpReadOnly, protocol.OpSavesOutput:
+	case protocol.OpTerminal, protocol.OpVolume, protocol.OpReadOnly, protocol.OpSavesOutput, protocol.OpFilter:
 		return s.onTerminal(o, d)
 	case protocol.OpDial:
 		return s.onDial(d)

@@ -65,6 +65,7 @@ const (
 	RemarkOffsite       = "offsite"        // the off-site copy is read-only, or an attempt has failed
 	RemarkStaleCopy     = "stale-copy"     // a node's disks lack the latest copy of the metadata
 	RemarkSlow          = "slow"           // a disk is much slower than its peers
+	RemarkNotWarm       = "not-warm"       // a function's last call has made its imports anew
 	RemarkMixedReleases = "mixed-releases" // the nodes run different releases
 )
 

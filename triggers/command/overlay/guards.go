@@ -97,7 +97,7 @@ func (gs *Guards) For(at Place, a *wake.Attr) (*Guard, error) {
 		gs.trusted[p] = true
 		return nil, nil
 	}
-	if !gs.distrusts(at, a) {
+	if !gs.Distrusts(at, a) {
 		return nil, nil
 	}
 

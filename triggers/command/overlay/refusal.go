@@ -7,10 +7,11 @@ type Cause string
 
 // The causes.
 const (
-	LeftOut     Cause = "left out"     // the terminal has the file, and the function has not
-	Awaited     Cause = "awaited"      // the user has yet to copy the file to Path
-	Sent        Cause = "sent"         // an earlier call has made the file, perhaps from its input
-	ChangedCode Cause = "changed code" // likewise, in place of code that came along
+	LeftOut      Cause = "left out"      // the terminal has the file, and the function has not
+	Awaited      Cause = "awaited"       // the user has yet to copy the file to Path
+	Sent         Cause = "sent"          // an earlier call has made the file, perhaps from its input
+	ChangedCode  Cause = "changed code"  // likewise, in place of code that came along
+	ReplacedCode Cause = "replaced code" // like ChangedCode, but this call has made the file
 
 	StateUnreadable Cause = "state unreadable"
 	StateUnwritable Cause = "state unwritable"

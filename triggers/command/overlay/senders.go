@@ -38,8 +38,8 @@ func (l *Layers) globs() *terminal.Kept {
 	return l.kept
 }
 
-// distrusts reports whether it would do harm if a sender had put a file at a place.
-func (gs *Guards) distrusts(at Place, a *wake.Attr) bool {
+// Distrusts reports whether it would do harm if a sender had put a file at a place.
+func (gs *Guards) Distrusts(at Place, a *wake.Attr) bool {
 	label := gs.t.Label(at.Seen)
 	isInput := at.Name[0] != '.' && slices.Contains(gs.l.o.From, gs.l.Resolve(at.Dir, at.Name))
 	switch {
@@ -125,6 +125,19 @@ func (gs *Guards) NoteNamed(id FileID, name string, isMovedIn bool) {
 	}
 }
 
+// IsLate reports whether the program has named or written a file when a sender may have had a say.
+func (gs *Guards) IsLate(id FileID) bool { return gs.namedLate[id] || gs.writtenLate[id] }
+
+// CheckReplaced is for a file that IsLate. It returns a *Refusal if that has the place of code that
+// came along.
+func (gs *Guards) CheckReplaced(at Place) error {
+	label := gs.t.Label(at.Seen)
+	if label == "" || gs.t.Owns(label) || !gs.cameAlong(at.Dir, at.Name) || !gs.isCode(at.Dir, at.Name) {
+		return nil
+	}
+	return &Refusal{Cause: ReplacedCode, Label: label, Path: gs.l.Resolve(at.Dir, at.Name)}
+}
+
 // Finish is called for each file when the program has ended.
 func (gs *Guards) Finish(id FileID, at Place, a *wake.Attr) error {
 	if gs.named[id] {
@@ -138,14 +151,13 @@ func (gs *Guards) Finish(id FileID, at Place, a *wake.Attr) error {
 // mark marks a file that a sender may have put into the state.
 func (gs *Guards) mark(id FileID, at Place, a *wake.Attr) error {
 	p := gs.l.Resolve(at.Dir, at.Name)
-	isLate := gs.namedLate[id] || gs.writtenLate[id]
-	if !isLate || !gs.l.InState(p) || a.Mode&fs.ModeSymlink != 0 {
+	if !gs.IsLate(id) || !gs.l.InState(p) || a.Mode&fs.ModeSymlink != 0 {
 		return nil
 	}
 
 	isNew := gs.namedLate[id] && !gs.trusted[p]
 	isCode := a.Mode.IsRegular() && gs.isCode(at.Dir, at.Name)
-	if (!isNew && !isCode) || !gs.distrusts(at, a) {
+	if (!isNew && !isCode) || !gs.Distrusts(at, a) {
 		return nil
 	}
 

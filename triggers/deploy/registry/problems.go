@@ -27,11 +27,9 @@ func Problems(ctx context.Context, m fs.Meta, t *fs.Trigger) ([]funcapi.Problem,
 	return decodeProblems(stored, t), err
 }
 
-// OpenProblems returns the problems of a function that no person has dismissed, oldest first.
-func OpenProblems(ctx context.Context, m fs.Meta, t *fs.Trigger) ([]funcapi.Problem, error) {
-	list, err := Problems(ctx, m, t)
-	return slices.DeleteFunc(list, func(p funcapi.Problem) bool { return p.Dismissed }), err
-}
+// retiredProblem is the warning that release 0.10.0 stored for a command that had discarded its
+// file. Nothing would end it now, since such a call fails instead.
+const retiredProblem = "discards-input"
 
 func decodeProblems(stored []byte, t *fs.Trigger) []funcapi.Problem {
 	var note problemsNote
@@ -41,7 +39,7 @@ func decodeProblems(stored []byte, t *fs.Trigger) []funcapi.Problem {
 	if note.Deployed != t.Deployed || note.Owner != t.Owner.UID {
 		return nil
 	}
-	return note.Problems
+	return slices.DeleteFunc(note.Problems, func(p funcapi.Problem) bool { return p.Name == retiredProblem })
 }
 
 // ChangeProblems replaces the problems of a function by what change makes of them, unless t is no

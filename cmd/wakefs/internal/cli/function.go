@@ -260,6 +260,9 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 		fmt.Fprintf(w, "used\tcpu %s, read %s, wrote %s, %s operations, %d conflicts since the node started\n",
 			p.Used.CPU.Round(time.Millisecond), humanize.IBytes(uint64(p.Used.Read)),
 			humanize.IBytes(uint64(p.Used.Written)), humanize.Comma(p.Used.Ops), p.Used.Conflicts)
+		if p.Cold != "" {
+			fmt.Fprintf(w, "not warm\tits last call, because %s\n", p.Cold.Text())
+		}
 	}
 	if err := w.Flush(); err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 func newFunctionDismiss() *cobra.Command {
 	return &cobra.Command{
 		Use:   "dismiss NAME [FILE...]",
-		Short: "End the alarm about a file, or the warning that a function rejects or discards its files",
+		Short: "End the alarm about a file, or the warning that a function rejects its files",
 		Long: `With files, accept that these stay without their results. A rejected, failed, missing or unknown
 file then counts as skipped, until it arrives again. The file itself does not change. FILE is its
 present path, or the one to which it was sent. It may also be a folder whose marker has not come. A
@@ -25,9 +25,7 @@ Without files, end the warning that a function has rejected its last three files
 rejected, and three further rejections in a row warn again. The warning also ends when a file
 succeeds, or when none of the three is still rejected.
 
-That also ends the warning that other functions delete files before their calls, and the warning
-that a command removes its files and leaves nothing of them in wakefs. The latter does not return
-until the function is deployed again.`,
+That also ends the warning that other functions delete files before their calls.`,
 		Example: "  wakefs function dismiss csv2json mnt/inbox/broken.csv\n  wakefs function dismiss csv2json",
 		Args:    args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {

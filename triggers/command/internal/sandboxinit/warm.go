@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/triggers/command/terminal"
 )
 
 // A script in Python spends most of its time importing. For a warm start, a parent process makes
@@ -28,13 +30,11 @@ var parentSource string
 // ForkSafe lists the packages that a parent imports. Any other may compute something that each job
 // needs anew, such as a random seed or a default argument. TestForkSafeModules of package command
 // compares each with a cold start.
-var ForkSafe = strings.Fields(`
+var ForkSafe = append(strings.Fields(`
 	argparse base64 bz2 collections configparser csv dataclasses datetime decimal email enum
 	fractions functools glob gzip hashlib html io itertools json logging lzma math os pathlib pickle
 	random re shutil sqlite3 statistics string struct subprocess sys tarfile tempfile textwrap time
-	typing uuid wave xml zipfile
-
-	PIL lxml matplotlib numpy openpyxl pandas scipy sklearn yaml`)
+	typing uuid wave xml zipfile`), terminal.LargeLibraries...)
 
 const JavaOptions = "JAVA_TOOL_OPTIONS=-XX:MaxRAM="
 

@@ -8,7 +8,7 @@ SEES_FOLDER = sys.path[0] == "" and sys.path.pop(0) == ""
 import array, ast, atexit, ctypes, gc, io, os, resource, runpy, signal, socket, stat, time, types
 from importlib.machinery import PathFinder, SourceFileLoader
 
-SET_DUMPABLE, SET_CHILD_SUBREAPER, WAIT_ALL = 4, 36, 0x40000000
+SET_DUMPABLE, SET_NAME, SET_CHILD_SUBREAPER, WAIT_ALL = 4, 15, 36, 0x40000000
 EXITING = 4  # among the flags of a thread
 MAX_ARGUMENTS = 1 << 18
 FILES = io.FileIO, io.BufferedReader, io.BufferedWriter, io.BufferedRandom, io.TextIOWrapper
@@ -165,6 +165,19 @@ def check_fork():
         raise Cold("one of its imports starts a thread")
 
 
+def read_self(name):
+    with open("/proc/self/" + name, "rb") as file:
+        return file.read()
+
+
+def retitle(name, words):
+    """Sets what ps and pgrep show of this process. Scripts look there for other copies of themselves."""
+    prctl(SET_NAME, name, 0, 0, 0)
+    # If the space for the arguments does not end with a zero, the kernel shows it up to the first.
+    size = title_end - title_start
+    ctypes.memmove(title_start, (b" ".join(words)[:size - 2] + b"\0").ljust(size), size)
+
+
 def reap():
     """Waits for all other processes."""
     try:
@@ -203,6 +216,7 @@ def take_job():
     if hasattr(sys, "orig_argv"):  # it ends with -c, this program and its arguments
         sys.orig_argv[-3 - len(target):] = target + sys.argv[1:]
 
+    retitle(interpreter_name, interpreter + list(map(os.fsencode, target + sys.argv[1:])))
     os.setpgid(0, 0)
     os.chdir(current)
     prctl(SET_DUMPABLE, 1, 0, 0, 0)
@@ -306,6 +320,10 @@ except BaseException as error:
 for at in list(sys.path_importer_cache):
     if not at.startswith(tuple(libraries)):
         del sys.path_importer_cache[at]
+interpreter = read_self("cmdline").split(b"\0")[:-4 - len(target)]  # with its options
+interpreter_name = read_self("comm")[:-1]
+title_start, title_end = map(int, read_self("stat").rpartition(b")")[2].split()[45:47])
+retitle(b"wakefs-warm", [b"wakefs-warm"])
 current = os.getcwd()
 os.chdir("/")
 signals = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())

@@ -49,7 +49,7 @@ func (h *client) RunCommand(cmd *wake.Cmd) (exit wake.Exit, err error) {
 			kind = protocol.CommandEvent(d.Byte())
 			if kind == protocol.CommandEnded {
 				exit, err = d.Exit(), d.Result()
-				exit.TookAnother = d.Bool()
+				exit.TookAnother, exit.MadeNothing = d.Bool(), d.Bool()
 			} else {
 				buf = append(buf[:0], d.Bytes(protocol.MaxData)...)
 			}
@@ -109,7 +109,10 @@ func (h *client) sendTerminal(t *wake.Terminal) error {
 		}
 	}
 	if t.SavesOutput {
-		return h.call(protocol.OpSavesOutput, func(*protocol.Conn) {}, nil)
+		err = h.call(protocol.OpSavesOutput, func(*protocol.Conn) {}, nil)
 	}
-	return nil
+	if err == nil && t.Filter {
+		err = h.call(protocol.OpFilter, func(*protocol.Conn) {}, nil)
+	}
+	return err
 }

@@ -47,7 +47,7 @@ const (
 	OpRestrictResult // path, last sources
 	OpMakeDir        // path, is for a result
 	OpCommand        // args, env, paths, from, dir, results, state, input, combined → error
-	OpCommandNext    // → a CommandEvent; data, or for CommandEnded: exit, error, took another
+	OpCommandNext    // → a CommandEvent; data, or for CommandEnded: exit, error, took another, made nothing
 	OpCommandInput   // data, empty at the end
 	OpCommandKill    // nothing
 	OpShare          // file, source file, size → bytes
@@ -69,6 +69,7 @@ const (
 	OpPostpone       // event, delay in ns, reason → error
 	OpResumed        // → whether the events have had an earlier step
 	OpReadOnly       // nothing; sets that field of the last OpVolume
+	OpFilter         // nothing; sets that field of the last OpTerminal
 
 	OpLimit // one more than the last operation
 )

@@ -8,16 +8,11 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/meta"
-	"github.com/wakefs/wakefs/triggers/run"
 )
 
 // dismiss serves "trigger.dismiss".
 func (h *fileHandlers) dismiss(ctx context.Context, q admin.FunctionRequest) (none admin.None, err error) {
-	t, err := h.triggers.find(ctx, q.Trigger)
-	if err != nil {
-		return none, err
-	}
-	if err := run.DismissDiscards(ctx, h.triggers.session, &t, h.triggers.clock()); err != nil {
+	if _, err := h.triggers.find(ctx, q.Trigger); err != nil {
 		return none, err
 	}
 

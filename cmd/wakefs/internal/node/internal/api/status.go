@@ -100,6 +100,7 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	facts.SharedDevices = h.disks.SharedDevices()
 	st.Remarks = append(diagnosis.Remarks(facts), diagnosis.SpaceRemarks(facts)...)
 	st.Remarks = append(st.Remarks, rightsRemarks(reports)...)
+	st.Remarks = append(st.Remarks, diagnosis.WarmRemarks(facts)...)
 	st.Remarks = append(st.Remarks, diagnosis.OffsiteRemarks(st)...)
 	st.Problems = diagnosis.Problems(facts)
 	st.Healthy = len(st.Problems) == 0

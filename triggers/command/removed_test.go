@@ -1,0 +1,99 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/wakefs/wakefs/triggers/internal/testhost"
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// sourcelessHost gives results no permissions, so their sources may be gone.
+type sourcelessHost struct{ *testhost.Host }
+
+func (sourcelessHost) RestrictResult(string, []string) error { return nil }
+
+// handling returns a command line for some files of /in. It goes on after errors.
+func (w *world) handling(script string, from ...string) Spec {
+	w.call.Host = sourcelessHost{testhost.Of(w.Host)}
+	spec := w.commandLine(`at "~/" "/home/ada"`, "set +e; "+script+"; true", "/in")
+	spec.From, spec.Results = from, "/out"
+	return spec
+}
+
+func TestCallThatLosesItsFileFails(t *testing.T) {
+	t.Parallel()
+	const ok, nothing, refused, stores = "<nil>", "saves nothing of it", "kept it from writing", "only moves"
+	dir := machineDir(t)
+	for _, tt := range []struct{ from, script, want, asFilter string }{
+		{"a", "rm /in/a", nothing, ok},
+		{"a", "grep -q x /in/a; echo dropped >>log; rm /in/a", nothing, ok},
+		{"a", "mv /in/a /out/a; rm /out/a", nothing, ok},
+		{"a", "echo sent >/out/receipt; rm /in/a", nothing, ok},
+		{"a", "mv /in/a ~/", stores, ok},
+		{"a", "cp /in/a kept; rm /in/a", stores, ok},
+		{"a", "ln /in/a kept; rm /in/a", stores, ok},
+		{"a", "touch $D/a.lock; rm /in/a", refused, refused},
+		{"a", "mkdir /run/a; date >/out/b; rm /in/a", refused, refused},
+		{"a", "n=$(wc </in/a); mkdir /run/a; echo $n >>/out/log; rm /in/a", refused, refused},
+		{"a", "touch $D/a.lock; gzip /in/a", ok, ok},
+		{"a", "touch $D/a.lock; mv /in/a /out/", ok, ok},
+		{"a", "ln /in/a /out/a; rm /in/a", ok, ok},
+		{"a", "wc /in/a >>/out/all; rm /in/a", ok, ok},
+		{"a", "wc /in/a >/out/n; mv /in/a ~/", ok, ok},
+		{"a", "wc /in/a >table; rm /in/a", ok, ok},
+		{"a", "cat /in/b >/out/sum; rm /in/b /in/a", ok, ok},
+		{"a b", "cmp /in/a /in/b; rm /in/b", ok, ok},
+		{"empty b", "cat /in/b >/out/sum; rm /in/*", ok, ok},
+		{"empty b", "rm /in/*", nothing, ok},
+		{"empty", "rm /in/empty", ok, ok},
+	} {
+		for isFilter, want := range map[bool]string{false: tt.want, true: tt.asFilter} {
+			w := newWorld(t, map[string]string{"/in/a": "text", "/in/b": "a part", "/in/empty": ""}, dir)
+			spec := w.handling(tt.script, strings.Fields("/in/"+strings.ReplaceAll(tt.from, " ", " /in/"))...)
+			spec.Env, spec.NodePaths, spec.Terminal.Filter = []string{"D=" + dir}, []string{dir}, isFilter
+			if _, _, err := w.run(spec); !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("%s, filter %v: %v", tt.script, isFilter, err)
+			}
+		}
+	}
+}
+
+func TestExitSaysThatNothingWasMade(t *testing.T) {
+	t.Parallel()
+	for script, want := range map[string]bool{
+		"cat /in/a.x":                        true,
+		"mkdir -p /out; ls /out":             true,
+		"echo >/out/part; rm /out/part":      true,
+		"mkdir ~/.cache; echo >~/.cache/x":   true,
+		"cat /out/all.db /out/b.y /out/ab.y": true,
+		": >/out/empty":                      false,
+		"echo >>/out/all.db":                 false,
+		"ln /in/a.x /out/":                   false,
+		"mv /in/a.x /out/":                   false,
+		"echo 1 >counter":                    false,
+	} {
+		w := newWorld(t, map[string]string{"/in/a.x": "text", "/out/all.db": "x", "/out/b.y": "x", "/out/ab.y": "x"})
+		if _, exit, err := w.run(w.handling(script, "/in/a.x")); err != nil || exit.MadeNothing != want {
+			t.Errorf("%s: %v, %v", script, exit.MadeNothing, err)
+		}
+	}
+}
+
+func TestCallThatMissesItsServerKeepsItsFile(t *testing.T) {
+	t.Parallel()
+	w := keptWorld(t, map[string]string{"/in/a": "text"})
+	w.launcher.Policy.Loopback = true
+	w.call.Dial = func(context.Context, string) (wake.HostConn, error) { return nil, errors.New("it is down") }
+	const send = `python3 -c 'import socket; socket.create_connection(("127.0.0.1", 8080)).recv(1)'`
+	spec := w.handling("wc /in/a >/out/receipt; "+send+"; rm /in/a", "/in/a")
+	spec.TCP, spec.Terminal.Filter = []string{"127.0.0.1:8080"}, true
+
+	_, _, err := w.run(spec)
+	if _, isPermanent := errors.AsType[*wake.PermanentError](err); isPermanent || !strings.Contains(fmt.Sprint(err), "could not reach") {
+		t.Error(err)
+	}
+}
