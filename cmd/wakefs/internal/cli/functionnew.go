@@ -155,10 +155,10 @@ changed for the time of --settle. {file} and {dir} are then that folder.`,
 // commandFlagGroups has each of the commandFlags under its heading.
 var commandFlagGroups = []struct{ heading, flags string }{
 	{"The files of a command", "in match settle every done failed ignore-handled"},
-	{"Its results", "out stdout flat expect append publish overwrite"},
+	{"Its results", "out stdout flat expect filter append publish overwrite"},
 	{"What else it uses", "with without home env secret without-env read write server without-network loopback"},
 	{"Its container", "image volume entrypoint workdir"},
-	{"Its speed and limits", "warm concurrency budget attempts"},
+	{"Its speed and limits", "warm no-warm concurrency budget attempts"},
 }
 
 func likeNames() []string { return append(examples.Starters(), sampleNames(examples.All())...) }

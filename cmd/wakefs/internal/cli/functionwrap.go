@@ -49,7 +49,10 @@ func commandFlags(o *wrap.Options) *pflag.FlagSet {
 	f.StringArrayVarP(&o.Volumes, "volume", "v", nil, "FOLDER:PATH[:ro] gives the container a folder of wakefs, {dir} or {out} at that path")
 	f.String("entrypoint", "", "the program to run in place of the image's ENTRYPOINT; '' for none")
 	f.StringVarP(&o.Workdir, "workdir", "w", "", "the current folder in the container, in place of the image's WORKDIR")
-	f.BoolVar(&o.Warm, "warm", false, "make the imports of a script in Python once, and fork it for each file")
+	f.BoolVar(&o.Warm, "warm", false, "make the imports of a script in Python once, and fork it for each file; "+
+		"the default if it imports numpy, pandas or the like")
+	f.BoolVar(&o.NoWarm, "no-warm", false, "start Python anew for each file")
+	f.BoolVar(&o.Filter, "filter", false, "the command means to delete some files, or to make no result for them")
 	f.StringArrayVar(&o.Append, "append", nil, "a file that the command only appends to, so that calls need not take turns")
 	f.IntVar(&o.Concurrency, "concurrency", 0,
 		"how many files are handled at once (default as many as there are workers, or 1 with --server)")
@@ -97,6 +100,10 @@ func lineOfNew(cmd *cobra.Command, o *wrap.Options) string {
 func wrapCommand(cmd *cobra.Command, o wrap.Options) error {
 	if err := install.CheckName(o.Name); err != nil {
 		return usagef("%w", err)
+	}
+
+	if cmd.Flags().Changed("warm") && !o.Warm {
+		return usagef("write --no-warm in place of --warm=false")
 	}
 
 	o.Line = lineOfNew(cmd, &o)
@@ -181,6 +188,9 @@ func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 	fmt.Fprintf(out, "it runs: %s\n", wrap.ShellLine(f.Command))
 	if o.Script != "" {
 		fmt.Fprintln(out, "for another command, repeat this with -- COMMAND in place of --run")
+	}
+	if f.Warm && !o.Warm {
+		fmt.Fprintln(out, "it imports its large libraries once for all files; --no-warm turns that off")
 	}
 	if len(f.NodePaths) > 0 {
 		fmt.Fprintf(out, "it reads these where they lie, so a node must have them: %s\n", wrap.ShellLine(f.NodePaths))

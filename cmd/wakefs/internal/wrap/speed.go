@@ -3,6 +3,7 @@ package wrap
 import (
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -11,12 +12,23 @@ import (
 
 // This file checks the options that make calls faster.
 
-// checkWarm refuses a command that cannot be forked from a process which has made its imports.
-func (b *builder) checkWarm() error {
-	if !b.o.Warm {
-		return nil
+// chooseWarm makes a script warm if it imports a large library, and refuses --warm for a command
+// that cannot be. It needs the function's Files.
+func (b *builder) chooseWarm() error {
+	switch {
+	case b.o.Warm && b.o.NoWarm:
+		return usagef("--warm does not go with --no-warm")
+	case b.o.Warm:
+		b.Warm = true
+		return b.checkWarm()
 	}
 
+	b.Warm = !b.o.NoWarm && b.checkWarm() == nil && b.importsLargeLibrary()
+	return nil
+}
+
+// checkWarm refuses a command that cannot be forked from a process which has made its imports.
+func (b *builder) checkWarm() error {
 	script := terminal.ScriptIndex(b.Command)
 	switch {
 	case !is(pythons, b.Command[0]) || script == 0:
@@ -27,6 +39,24 @@ func (b *builder) checkWarm() error {
 		return usagef("--warm does not go with --server or --loopback, since each such call gets a new sandbox")
 	}
 	return nil
+}
+
+// largeImport matches a statement at the top level that imports a large library. It decides only
+// the speed: the warm parent parses the script, and imports no more than is safe.
+var largeImport = regexp.MustCompile(`(?m)(?:^\x{FEFF}?|; *)(?:from +|import +(?:[^#;\n]*, *)?)(?:` +
+	strings.Join(terminal.LargeLibraries, "|") + `)\b`)
+
+// importsLargeLibrary looks at the script, and at the modules that are copied with it.
+func (b *builder) importsLargeLibrary() bool {
+	script := b.Command[terminal.ScriptIndex(b.Command)]
+	for name, text := range b.Files {
+		if (path.Ext(name) == ".py" || path.Base(name) == path.Base(script)) && largeImport.MatchString(text) {
+			return true
+		}
+	}
+
+	text, _ := readSmall(script) // it may be read in place
+	return largeImport.MatchString(text)
 }
 
 // checkAppends refuses a file that the command could not write.

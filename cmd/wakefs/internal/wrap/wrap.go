@@ -47,6 +47,7 @@ type Options struct {
 	Expect       []string // the results without which a call fails
 
 	IgnoreHandled bool // //wake:ignore handled
+	Filter        bool // see wake.Job
 	Publish       bool // //wake:publish for Out
 	Overwrite     bool // //wake:overwrite for all folders that the command may write
 
@@ -63,6 +64,7 @@ type Options struct {
 	Budget         []string
 	Concurrency    int      // 0 chooses it
 	Warm           bool     // see wake.Terminal
+	NoWarm         bool     // not even if the script imports a large library
 	Append         []string // the files that the command only appends to
 
 	// These are for a command in a container; see image.go.
@@ -91,6 +93,7 @@ type Function struct {
 	NodePaths []string          // what it uses of this machine, in place
 	State     string            // its state folder, unless it is deployed under another name
 	InResults bool              // the command's current folder is {out}, and not in State
+	Warm      bool              // see wake.Job
 	Record    string            // the file among Files that describes the terminal
 	Keeps     []string          // those globs of the record that look like names of files
 	Options   Options           // with the paths that it has in wakefs
@@ -169,8 +172,8 @@ func New(o Options) (*Function, error) {
 
 	steps := []func() error{
 		b.translateFolders, b.checkOptions, b.checkSchedule, b.checkUnit, b.checkHotFolder, b.addWithout, b.chooseCommand,
-		b.checkLine, b.addProgram, b.addArguments, b.addWith, b.addSettings, b.checkWarm, b.checkAppends,
-		b.addImplied, b.addCalled, b.env.useActive, b.finishFiles, b.checkDifferences, b.findSecluded,
+		b.checkLine, b.addProgram, b.addArguments, b.addWith, b.addSettings, b.checkAppends,
+		b.addImplied, b.addCalled, b.env.useActive, b.finishFiles, b.chooseWarm, b.checkDifferences, b.findSecluded,
 	}
 	if o.Image != "" {
 		steps = b.imageSteps()
