@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -66,4 +67,29 @@ func TestWarmPython(t *testing.T) {
 
 	n.script("mkdir mnt/in; cd mnt/in; echo 1 >a; echo { >b; echo 3 >c; echo 4 >d")
 	n.soonPrints("cat out/*; ls bad", "1 True\n3 True\n4 True\nb\nb.error.txt\n")
+}
+
+// The library is a stand-in that remembers which process has imported it.
+func TestLargeLibraryMakesAScriptWarm(t *testing.T) {
+	packages, err := os.MkdirTemp("/var/tmp", "wakefs-test-") // a path below /tmp keeps no sandbox
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(packages) })
+
+	n := startNode(t, allowRun(t, "python3")...)
+	n.inTerminal("f", `chmod 755 `+packages+`; export PYTHONPATH=`+packages+`/site-packages; mkdir $PYTHONPATH
+		echo 'import os; PID = os.getpid()' >$PYTHONPATH/numpy.py
+		echo 'import threading, time; threading.Thread(target=time.sleep, args=[999], daemon=True).start()' >$PYTHONPATH/scipy.py
+		printf '%s\n' 'import os, numpy' 'print(numpy.PID != os.getpid())' >a.py; echo 'import scipy' >b.py
+		new() { wakefs function new $1 --in /in --out /out --stdout $1.{name} "${@:2}" {file}; wakefs function install ./$1 --allow --yes; }
+		new warm -- python3 a.py; new cold --no-warm -- python3 a.py; new threads -- python3 b.py`)
+
+	n.write("in/a", "text")
+	n.ok("function", "wait")
+	n.prints("cat out/warm.a out/cold.a", "True\nFalse\n")
+	status := n.ok("status")
+	if strings.Count(status, "is not warm") != 1 || !strings.Contains(status, "function threads is not warm, because its imports") {
+		t.Error(status)
+	}
 }

@@ -2,7 +2,13 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/testkit"
@@ -22,33 +28,55 @@ func TestPathsKeepTheirSpelling(t *testing.T) {
 	}
 }
 
-func TestDiscardedInputWarnsUntilDismissed(t *testing.T) {
+func TestCallThatLosesItsFileOrMakesNothingFails(t *testing.T) {
+	var uploads sync.Map // a call that meets a conflict sends its file again
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		uploads.Store(r.URL.String()+" "+string(body), true)
+	}))
+	defer server.Close()
+
 	n := startNode(t, allowRun(t, "bash")...)
-	n.inTerminal("f", `echo 'grep -q keep "$1" || rm "$1"' >run.sh
-		wakefs function new filter --in /in -- bash run.sh {file}
-		wakefs function new nightly --in /old --every @yearly -- bash run.sh {file}
-		wakefs function new sender --in /send --server 127.0.0.1:9 -- bash run.sh {file}
-		cp -r filter nightly sender $top/mnt/triggers/; wakefs function allow sender --yes; wakefs function wait`)
-	warnings := func(arrival string) int {
-		n.write(arrival, "spam")
-		n.ok("function", "wait")
-		return strings.Count(n.shell()("wakefs status 2>&1 || true"), "discards-input")
+	n.inTerminal("f", `echo 'grep -q keep "$1" || rm "$1"' >drop.sh
+		echo 'test -e "$2/a.txt" || ! grep -q keep "$1" || cp "$1" "$2/a.txt"' >copy.sh
+		echo 'curl -sS --noproxy "*" -T "$1" "$2"; rm "$1"' >send.sh
+		new() { wakefs function new $1 --in /$1 --out /out/$1 "${@:2}"; cp -r $1 $top/mnt/triggers/; }
+		new drop -- bash drop.sh {file}
+		new filter --filter -- bash drop.sh {file}
+		new copy --done /done -- bash copy.sh {file} {out}
+		new again -- bash copy.sh {file} {out}
+		new send --server `+server.Listener.Addr().String()+` -- bash send.sh {file} `+server.URL+`/{name}
+		wakefs function allow send --yes; wakefs function wait`)
+
+	for _, file := range []string{"drop/a", "filter/a", "copy/a", "send/a", "send/b?admin=1"} {
+		n.write(file, "spam")
+	}
+	n.write("again/a", "keep")
+	n.awaitFunctions(true)
+	n.ok("function", "run", "again", "--over", "/again/*")
+	n.ok("function", "wait", "again")
+
+	n.prints("find again copy drop filter send out -type f | sort", "again/a\ncopy/a\ndrop/a\nout/again/a.txt\nsend/b?admin=1\n")
+	if got := fmt.Sprint(maps.Collect(uploads.Range)); got != "map[/a spam:true]" {
+		t.Errorf("the server has got %s", got)
+	}
+	n.exits(exitOK, "logs drop", "saves nothing of it", "--filter")
+	n.exits(exitOK, "logs copy", "has written nothing", "--filter")
+	n.exits(exitOK, "logs send", "could mean something")
+	n.ok("function", "files", "again", "--check")
+}
+
+func TestProgramAndHomeBelowOneFolderOfTmp(t *testing.T) {
+	n := startNode(t)
+	if !strings.HasPrefix(n.dir, "/tmp/") {
+		t.Skip("needs a TMPDIR below /tmp")
 	}
 
-	n.write("old/a", "spam")
-	n.ok("function", "run", "nightly")
-	n.write("send/a", "spam")
-	if got := warnings("in/a"); got != 1 {
-		t.Errorf("%d functions warn", got)
-	}
-	n.exits(exitOK, "show filter", `"/.past/deleted/in/a"`)
-	n.prints("cat .past/deleted/in/a; find in old send -type f", "spam")
-	n.exits(exitOK, "logs sender", `removed "/send/a"`)
-
-	n.ok("function", "dismiss", "filter")
-	if warnings("in/b") != 0 {
-		t.Error("the warning has returned")
-	}
+	n.inTerminal("f", `mkdir ../../job; cd ../../job; cp /bin/cat convert
+		wakefs function new f --in /in --out /out --stdout {name} -- ./convert {file}; wakefs function install ./f --allow --yes`)
+	n.write("in/a", "text")
+	n.ok("function", "wait")
+	n.prints("cat out/a", "text")
 }
 
 // The script computes the program's name, so the function does not declare the folder that has it.
@@ -122,7 +150,7 @@ func TestScriptThatTakesOneFileAtEachRun(t *testing.T) {
 func TestLogNamesTheFileThatAScriptHasMovedHome(t *testing.T) {
 	n := startNode(t, allowRun(t, "bash")...)
 	n.inTerminal("f", `mkdir ~/Archive; echo 'mv "$1" ~/Archive/' >run.sh
-		wakefs function new f --in /in -- bash run.sh {file}
+		wakefs function new f --in /in --filter -- bash run.sh {file}
 		cp -r f $top/mnt/triggers/; wakefs function wait; mkdir -p $top/mnt/in; echo x >$top/mnt/in/a; wakefs function wait`)
 
 	n.exits(exitOK, "logs f", `"/state/f/.home/Archive/a"`, "--done FOLDER")

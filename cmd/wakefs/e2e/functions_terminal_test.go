@@ -272,7 +272,7 @@ func TestFlagsOfAHotFolder(t *testing.T) {
 func TestFailedFolderKeepsASubfolderPrivate(t *testing.T) {
 	n := startNode(t, allowRun(t, "bash")...)
 	n.inTerminal("f", `echo 'grep -q good "$1" || test -e "$2/pardon"' >run.sh
-		wakefs function new f --in /in --out /out --flat --failed /failed -- bash run.sh {file} {out}
+		wakefs function new f --in /in --out /out --flat --filter --failed /failed -- bash run.sh {file} {out}
 		sed -i 's|^//wake:failures|&\n//wake:attempts 1|' f/f.go; wakefs function install ./f --yes`)
 	n.must(os.MkdirAll(n.path("in/ada"), 0o700))
 	n.write("in/ada/order", "bad")
