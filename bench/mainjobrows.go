@@ -68,14 +68,14 @@ var jobRows = []jobRow{{
 	}
 	return c.WriteFileFrom(Out+"/"+e.Name, bytes.ToUpper(data), e.Path)`,
 }, {
-	name: "Python with numpy, 20 files", goal: nearLoop,
+	name: "Python with numpy, 20 files", goal: goal{ratioAtLeast, 2},
 	needs: hasNumpy, inputs: numbers(20), script: meanScript, inPython: true,
 }, {
-	name: "the same with --warm", goal: goal{ratioAtLeast, 3},
-	needs: hasNumpy, inputs: numbers(20), script: meanScript, inPython: true, flags: "--warm",
+	name: "Python with numpy, 100 files", goal: goal{ratioAtLeast, 4},
+	needs: hasNumpy, inputs: numbers(100), script: meanScript, inPython: true,
 }, {
-	name: "the same with --warm, 100 files", goal: goal{ratioAtLeast, 4},
-	needs: hasNumpy, inputs: numbers(100), script: meanScript, inPython: true, flags: "--warm",
+	name: "Python with --no-warm, 20 files", goal: nearLoop,
+	needs: hasNumpy, inputs: numbers(20), script: meanScript, inPython: true, flags: "--no-warm",
 }, {
 	name: "gzip and sha256, 300 MB", goal: goal{ratioAtLeast, 1 / 1.15},
 	inputs: `line=$(printf 'a line of a log that says much the same as the one before it; %.0s' 1 2 3)
