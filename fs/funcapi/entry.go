@@ -37,7 +37,8 @@ type Entry struct {
 	Read    int64         `json:"read,omitempty"`    // bytes
 	Written int64         `json:"written,omitempty"` // bytes
 	Ops     int64         `json:"ops,omitempty"`
-	Cold    ColdCause     `json:"cold,omitempty"`
+	// why a script that should start warm has not; it has nothing that the function has read
+	Cold string `json:"cold,omitempty"`
 	// requests, which were sent whatever the result
 	HTTP      []HTTPCall `json:"http,omitempty"`
 	TCP       []TCPCall  `json:"tcp,omitempty"`     // connections, likewise

@@ -13,7 +13,7 @@ type Pace struct {
 	Used   Used          `json:"used"`        // since the node started
 	Last   string        `json:"last"`        // result of the last call
 	LastAt time.Time     `json:"last_at,omitzero"`
-	Cold   ColdCause     `json:"cold,omitempty"` // of the last call
+	Cold   string        `json:"cold,omitempty"` // that of the last call; see Entry
 }
 
 // Used holds the totals of a function's calls.
@@ -33,33 +33,4 @@ type Used struct {
 	ReadFar int64 `json:"read_far_bytes,omitempty"`
 	// runs repeated because their reads conflicted
 	Conflicts uint64 `json:"conflicts"`
-}
-
-// A ColdCause says why a script that asks for a warm start has made its imports anew.
-type ColdCause string
-
-// The causes.
-const (
-	ColdNetwork ColdCause = "network"
-	ColdScratch ColdCause = "scratch"
-	ColdTmp     ColdCause = "tmp"
-	ColdImports ColdCause = "imports"
-	ColdMemory  ColdCause = "memory"
-)
-
-// Text follows "because".
-func (c ColdCause) Text() string {
-	switch c {
-	case ColdNetwork:
-		return "the function uses the network"
-	case ColdScratch:
-		return "the function has scratch space"
-	case ColdTmp:
-		return "the function reads a path below the machine's /tmp"
-	case ColdImports:
-		return "its imports cannot be forked"
-	case ColdMemory:
-		return "the node has too little memory to keep the imports of all warm functions"
-	}
-	return string(c)
 }

@@ -25,7 +25,7 @@ type functionStats struct {
 	used   funcapi.Used
 	last   string
 	lastAt time.Time
-	cold   funcapi.ColdCause
+	cold   string
 	wall   window
 	wake   window
 	rate   [rateSlots]struct{ slot, calls int64 }

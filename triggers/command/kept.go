@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/sysmem"
 	"github.com/wakefs/wakefs/triggers/command/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -216,15 +215,27 @@ func (s *sandbox) restorePolicy() bool {
 	return ok
 }
 
+// A ColdCause says why a script that asks for a warm start has made its imports anew. It follows
+// "because".
+type ColdCause string
+
+const (
+	coldNetwork ColdCause = "the function uses the network"
+	coldScratch ColdCause = "the function has scratch space"
+	coldTmp     ColdCause = "the function reads a path below the machine's /tmp"
+	coldImports ColdCause = "its imports cannot be forked"
+	coldMemory  ColdCause = "the node has too little memory to keep the imports of all warm functions"
+)
+
 // whyNotKept returns why the init process could not tell that a program has left nothing, or "".
-func whyNotKept(spec *Spec, binds []sandboxinit.Bind) funcapi.ColdCause {
+func whyNotKept(spec *Spec, binds []sandboxinit.Bind) ColdCause {
 	switch {
 	case spec.Loopback || len(spec.TCP) > 0:
-		return funcapi.ColdNetwork
+		return coldNetwork
 	case spec.Scratch > 0:
-		return funcapi.ColdScratch
+		return coldScratch
 	case slices.ContainsFunc(binds, func(b sandboxinit.Bind) bool { return script.Within(b.Path, "/tmp") }):
-		return funcapi.ColdTmp
+		return coldTmp
 	}
 	return ""
 }

@@ -16,7 +16,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/command/image"
 	"github.com/wakefs/wakefs/triggers/command/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -179,7 +178,7 @@ func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*P
 		j.Script, p.cold = 0, whyNew
 	}
 	if j.Script > 0 && p.kept != nil && p.kept.wasEvicted(call.Version) && !p.warm {
-		p.cold = funcapi.ColdMemory
+		p.cold = coldMemory
 	}
 	return p.launch(l, spec, call, t)
 }

@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/command/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -28,8 +27,8 @@ type Process struct {
 	relay   *relay
 	endTurn func() // see Kept.awaitTurn
 
-	cold         funcapi.ColdCause // why its script has no warm parent, as far as the node knows that
-	scratchLimit int64             // bytes
+	cold         ColdCause // why its script has no warm parent, as far as the node knows that
+	scratchLimit int64     // bytes
 	complaints   complaints
 	hasPrinted   bool // to its standard output
 
@@ -132,7 +131,7 @@ func (p *Process) Notes() []string {
 		notes = append(notes, note)
 	}
 	if p.cold != "" {
-		notes = append(notes, "did not start warm, because "+p.cold.Text())
+		notes = append(notes, "did not start warm, because "+string(p.cold))
 	} else if p.result.Cold != "" {
 		notes = append(notes, "did not start warm, because "+p.result.Cold)
 	}
@@ -150,9 +149,9 @@ func (p *Process) Notes() []string {
 
 // Cold returns why a script that asks for a warm start has not got one, or "". Wait must have
 // returned.
-func (p *Process) Cold() funcapi.ColdCause {
+func (p *Process) Cold() ColdCause {
 	if p.result.Cold != "" {
-		return funcapi.ColdImports
+		return coldImports
 	}
 	return p.cold
 }

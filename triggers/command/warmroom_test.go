@@ -4,15 +4,13 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
-
-	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // seedScript prints a value that only the children of one parent share.
 var seedScript = map[string]string{"/.function/a.py": "import json\nprint(hash('seed'))\n"}
 
 // callWarm runs a.py as the function with a number.
-func (w *world) callWarm(function int) (seed string, cold funcapi.ColdCause) {
+func (w *world) callWarm(function int) (seed string, cold ColdCause) {
 	w.t.Helper()
 	w.call.Version = fmt.Sprint("f", function, "@1")
 	p, err := w.launcher.Start(new(python("a.py", true)), w.call)
@@ -60,7 +58,7 @@ func TestFunctionBeyondTheMemorySaysSo(t *testing.T) {
 	w.launcher.Kept.warmRoom = one * 3 / 2
 	w.callWarm(1)
 	second, cold := w.callWarm(0)
-	if second == first || cold != funcapi.ColdMemory {
+	if second == first || cold != coldMemory {
 		t.Errorf("the seeds are %s and %s, and the cause is %q", first, second, cold)
 	}
 	if third, cold := w.callWarm(0); third != second || cold != "" {

@@ -55,5 +55,5 @@ func ReportOf(e *funcapi.Entry) fs.Report {
 // NoteOutcome records an attempt's usage and output.
 func NoteOutcome(e *funcapi.Entry, o *worker.Outcome) {
 	e.Wall, e.CPU, e.Memory, e.Read, e.Written, e.Ops, e.Output = o.Wall, o.CPU, o.Memory, o.Read, o.Written, o.Ops, o.Output
-	e.Cold = o.Cold
+	e.Cold = string(o.Cold)
 }

@@ -70,7 +70,8 @@ func (r *jobRun) checkMade(earlier []expectation) error {
 		}
 	}
 	for _, word := range words {
-		if slices.Contains(jobPlaceholder.FindAllString(word, -1), "{out}") && r.fill(word) != r.file { // Out may be In
+		isInput := r.fill(word) == r.file // Out may be In
+		if slices.Contains(jobPlaceholder.FindAllString(word, -1), "{out}") && !isInput {
 			return Permanent(fmt.Errorf("%s has exited with 0, but has written nothing, although it was given %q; see what it "+
 				"printed. If some files are meant to have no result, repeat `wakefs function new` with --filter", r.Command[0], r.spell(word)))
 		}

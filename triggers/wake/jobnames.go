@@ -88,7 +88,7 @@ func indexOfSyntax(name, before, placeholder, after string) int {
 	if plainValue.MatchString(word) {
 		return -1
 	}
-	if found := pathValue.FindStringSubmatch(word); found != nil { // only the signs that it uses itself
+	if found := pathValue.FindStringSubmatch(word); found != nil { // only its own signs count
 		text := jobPlaceholder.ReplaceAllString(found[1]+found[2], "")
 		return strings.IndexFunc(name, func(c rune) bool { return isSign(c, " ()") && strings.ContainsRune(text, c) })
 	}

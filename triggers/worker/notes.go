@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/command"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
@@ -33,7 +32,7 @@ type notes struct {
 	misled error
 	// lacksProgram is set if a command line has started a program that this node lacks.
 	lacksProgram bool
-	cold         funcapi.ColdCause
+	cold         command.ColdCause
 }
 
 // installWait is how long such a call waits before it runs again, unless another node takes it.

@@ -3,7 +3,7 @@ package worker
 import (
 	"time"
 
-	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/triggers/command"
 )
 
 // A Result says how an invocation ended.
@@ -52,7 +52,7 @@ type Outcome struct {
 	Written int64 // bytes of file data
 	Ops     int64 // file system calls
 
-	Cold funcapi.ColdCause // of its programs, or ""
+	Cold command.ColdCause // of its programs, or ""
 
 	Output    string // what it printed and logged, and the worker's crash output; UTF-8
 	Truncated bool   // Output was cut short

@@ -261,7 +261,7 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 			p.Used.CPU.Round(time.Millisecond), humanize.IBytes(uint64(p.Used.Read)),
 			humanize.IBytes(uint64(p.Used.Written)), humanize.Comma(p.Used.Ops), p.Used.Conflicts)
 		if p.Cold != "" {
-			fmt.Fprintf(w, "not warm\tits last call, because %s\n", p.Cold.Text())
+			fmt.Fprintf(w, "not warm\tits last call, because %s\n", p.Cold)
 		}
 	}
 	if err := w.Flush(); err != nil {

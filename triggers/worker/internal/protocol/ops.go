@@ -47,7 +47,7 @@ const (
 	OpRestrictResult // path, last sources
 	OpMakeDir        // path, is for a result
 	OpCommand        // args, env, paths, from, dir, results, state, input, combined → error
-	OpCommandNext    // → a CommandEvent; data, or for CommandEnded: exit, error, took another, made nothing
+	OpCommandNext    // → a CommandEvent; data, or at the end: exit, error, took another, made nothing
 	OpCommandInput   // data, empty at the end
 	OpCommandKill    // nothing
 	OpShare          // file, source file, size → bytes

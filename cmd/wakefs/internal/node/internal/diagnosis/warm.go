@@ -8,7 +8,7 @@ func WarmRemarks(f Facts) []admin.Problem {
 	d := diagnosis{Facts: f}
 	for _, function := range f.Functions {
 		if function.Pace != nil && function.Pace.Cold != "" {
-			what := "function " + function.Name + " is not warm, because " + function.Pace.Cold.Text()
+			what := "function " + function.Name + " is not warm, because " + function.Pace.Cold
 			d.add(admin.RemarkNotWarm, "", what, "its calls are only slower; for their times, run", "function", "logs", function.Name).
 				Function = function.Name
 		}
