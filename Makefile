@@ -260,15 +260,18 @@ race: gcc ## all tests with the race detector (PACKAGES=./meta: only those)
 	$(RACE_ENV) $(GO) test $(RACE) $(TEST_FLAGS) $(PACKAGES)
 
 .PHONY: lint
-lint: ## gofmt, our rules of style, go vet and staticcheck, also of tagged tests
+lint: ## gofmt, our rules of style, go vet and staticcheck, also of tagged tests, and mypy
 	@out=$$(gofmt -l $(FOLDERS)); if [ -n "$$out" ]; then echo "not gofmt-ed:"; echo "$$out"; exit 1; fi
 	@# Beside the tests, lint may wait for a processor for any time.
 	$(GO) test -vet=off -timeout 0 $(call tagged,lint)
 	$(GO) vet $(TOOLS) $(ALL_TAGS) $(ALL)
 	GOGC=400 GOMEMLIMIT=2GiB $(RUN_TOOL) honnef.co/go/tools/cmd/staticcheck $(ALL_TAGS) $(ALL)
+	@./.ci/deps mypy
+	mypy --strict --cache-dir /dev/null triggers/command/internal/sandboxinit/sitecustomize.py
 
 .PHONY: lint-modules
 lint-modules:
+	@./.ci/deps mypy
 	$(GO) mod download
 	$(GO) -C .ci/tools mod download
 

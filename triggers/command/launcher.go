@@ -162,6 +162,9 @@ func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*P
 		t.adjust(spec, j, &wanted)
 	}
 	j.Env = environment(append(j.Env, spec.Env...), wanted.home, call.Limits.Memory)
+	if t != nil && len(spec.From) > 0 {
+		j.Env = withPythonGuard(j.Env)
+	}
 
 	p := newProcess(j, spec, call)
 	if j.Script > 0 && l.Kept != nil && call.Version != "" && whyNotKept(spec, nil) == "" {

@@ -7,11 +7,24 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/wakefs/wakefs/triggers/command/internal/sandboxinit"
 )
 
 // An archive may have json.py, which an interpreter of the same call would load in place of its
 // library. Package overlay hides such a module from later calls. The call that unpacks it needs the
-// file, to copy or pack it, so it fails only if the module's interpreter opens it.
+// file, to copy or pack it, so it fails only if the module's interpreter opens it. The view does not
+// see /tmp. Only Python searches a folder without its script, so Python gets a guard for that.
+
+// withPythonGuard adds sandboxinit.PythonGuard to an environment.
+func withPythonGuard(env []string) []string {
+	const name = "PYTHONPATH="
+	at := slices.IndexFunc(env, func(variable string) bool { return strings.HasPrefix(variable, name) })
+	if at < 0 || env[at] == name {
+		return lastValues(append(env, name+sandboxinit.PythonGuard))
+	}
+	return lastValues(append(env, env[at]+":"+sandboxinit.PythonGuard))
+}
 
 // loaders matches the files of the programs that load the modules with an ending unasked.
 var loaders = func() map[string]*regexp.Regexp {

@@ -104,7 +104,10 @@ func buildRoot(p *Plan, lacks *Message) (view uint64, err error) {
 		"/etc/passwd": fmt.Sprintf("%s:x:%d:%[2]d::%s:/bin/false\n", p.User, p.UID, p.Home) + p.Users,
 		"/etc/group":  fmt.Sprintf("%s:x:%d:\n", p.User, p.UID) + p.Groups,
 		"/etc/hosts":  hostsText(p),
+
+		PythonGuard + "/sitecustomize.py": pythonGuardSource,
 	}
+	b.do("create "+PythonGuard, func() error { return os.Mkdir(newRoot+PythonGuard, 0o755) })
 	if p.Network.Loopback {
 		files["/etc/nsswitch.conf"] = "hosts: files\n" // there is no DNS
 	}
