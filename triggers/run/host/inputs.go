@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
@@ -45,6 +46,7 @@ type closedFiles struct {
 
 // A program is one run of wake.Cmd.
 type program struct {
+	began  time.Time // by the clock of its kernel
 	from   []string
 	closed closedFiles // without the files in from, which restrict its results anyway
 }
@@ -84,7 +86,7 @@ func put[K comparable, V any](m *map[K]V, key K, value V) {
 // BeginProgram implements command.Host.
 func (h *Host) BeginProgram(state string, from []string) {
 	in := &h.inputs
-	in.program = &program{from: from}
+	in.program = &program{began: time.Now(), from: from}
 	if state != "" && !slices.Contains(in.states, state) {
 		in.states = append(in.states, state)
 	}
@@ -153,7 +155,7 @@ func (f *File) noteRead() error {
 
 	if h.inState(f.name) {
 		a := f.trail.End()
-		h.noteTable(f.name, &a, a.HasXattr && f.isCounter(a.Size))
+		h.noteTable(f.name, &a, a.HasXattr && f.isBookkeeping())
 	} else if err := f.noteReaders(out); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	iofs "io/fs"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
@@ -270,7 +271,9 @@ func (h *Host) SetAttr(name string, ch wake.Change) error {
 	if ch.AccessTime != nil {
 		op.Set, op.Atime = op.Set|fs.SetAtime, ch.AccessTime.UnixNano()
 	}
-	if ch.ModTime != nil {
+	if ch.ModTime != nil && h.touchesMarker(name, &a, *ch.ModTime) {
+		op.Set |= fs.SetMtimeNow
+	} else if ch.ModTime != nil {
 		op.Set, op.Mtime = op.Set|fs.SetMtime, ch.ModTime.UnixNano()
 	}
 	if _, err = h.c.SetAttr(h.ctx, &h.cred, op); err != nil {
@@ -278,6 +281,14 @@ func (h *Host) SetAttr(name string, ch wake.Change) error {
 	}
 	h.noteChange(name, &a, ch)
 	return nil
+}
+
+// touchesMarker reports whether a program sets the time of an empty file from before the call to the
+// present. As on a mount, that file then arrives again.
+func (h *Host) touchesMarker(name string, a *fs.Attr, to time.Time) bool {
+	p, out := h.inputs.program, h.outputs.byIno[a.Ino]
+	isMarker := a.IsRegular() && a.Size == 0 && (out == nil || !out.isChanged) && !h.isEventFile(name)
+	return p != nil && isMarker && to.After(p.began.Add(-time.Second)) && time.Until(to) < time.Second
 }
 
 // SetUmask sets the bits that new files and directories lack, unless they inherit a default ACL.

@@ -13,8 +13,8 @@ import (
 // The permissions of the state itself limit no result. But a file there may have the text of
 // earlier inputs, as a table or a copy of the previous delivery has. So such a file remembers the
 // closed files that have gone into it, and these limit the results of each call that reads it. A
-// counter does not close the results that are named after the call's files, or one private file
-// would close them to all later senders.
+// counter or a list of handled files (bookkeeping.go) does not close the results that are named after
+// the call's files, or one private file would close them to all later senders.
 
 // sourcesXattr has the origins that have gone into a file of the state.
 const sourcesXattr = "user.wakefs.sources"
@@ -25,28 +25,15 @@ const maxSourcesXattr = 16 << 10
 
 // A table is a file of the state that may have sourcesXattr.
 type table struct {
-	ino       fs.Ino
-	isCounter bool
+	ino           fs.Ino
+	isBookkeeping bool
 }
 
 // noteTable records that the call has read a file of its state, or has moved one out of it.
-func (h *Host) noteTable(name string, a *fs.Attr, isCounter bool) {
-	if _, known := h.inputs.tables[name]; a.HasXattr && !h.isProgramCache(name) && !(known && isCounter) {
-		put(&h.inputs.tables, name, table{a.Ino, isCounter})
+func (h *Host) noteTable(name string, a *fs.Attr, isBookkeeping bool) {
+	if _, known := h.inputs.tables[name]; a.HasXattr && !h.isProgramCache(name) && !(known && isBookkeeping) {
+		put(&h.inputs.tables, name, table{a.Ino, isBookkeeping})
 	}
-}
-
-// maxCounter is the size of the longest counter, in bytes.
-const maxCounter = 24
-
-// isCounter reports whether a file of some size has only a whole number.
-func (f *File) isCounter(size int64) bool {
-	if size > maxCounter {
-		return false
-	}
-	text := make([]byte, maxCounter)
-	n, err := f.f.ReadAt(f.h.ctx, text, 0)
-	return err == nil && len(bytes.Trim(bytes.TrimSpace(text[:n]), "0123456789")) == 0
 }
 
 // addMovedTables adds the tables that the call has moved out of its state, as exports.
@@ -79,7 +66,7 @@ func (h *Host) readSourcesOfState() error {
 		}
 		for _, o := range h.decodeOrigins(value) {
 			h.outputs.stateSources.add(o, name, false)
-			if !t.isCounter {
+			if !t.isBookkeeping {
 				h.outputs.tableSources.add(o, name, false)
 			}
 		}
