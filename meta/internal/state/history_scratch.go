@@ -36,10 +36,10 @@ func (t *txn) isScratch(n *inode) bool {
 // an inode that has the flag fs.NoDump itself, the record gets only the name, so that an undo can
 // say what is missing.
 func (t *txn) worthRecording(n *inode) (bool, error) {
-	if !n.was.named || t.isScratch(n) {
+	if !n.was.named {
 		return false, nil
 	}
-	if busy, err := t.isRewrittenAgain(n); busy || err != nil {
+	if transient, err := t.isTransient(n); transient || err != nil {
 		return false, err
 	}
 	excluded, err := t.inExcludedFolder(n)
@@ -54,6 +54,23 @@ func (t *txn) worthRecording(n *inode) (bool, error) {
 	}
 	n.heldBy = noHold
 	return true, nil
+}
+
+// isTransient reports whether a content is one of many that a process makes. A delivery is not, while
+// it waits for a function that may consume it (outcome_lost.go).
+func (t *txn) isTransient(n *inode) (transient bool, err error) {
+	if transient = t.isScratch(n); !transient {
+		transient, err = t.isRewrittenAgain(n)
+	}
+	if !transient || err != nil || n.Arrived == 0 || t.replay || !t.events.wants(fs.EventReady) {
+		return transient, err
+	}
+
+	err = t.editAnnounced(n.Ino, func(inv *fs.Invocation) bool {
+		transient = transient && !inv.Announced.Whole
+		return false
+	})
+	return transient, err
 }
 
 // isRewrittenAgain reports whether the Tx empties a file that the same process has just emptied,
