@@ -134,6 +134,8 @@ func (p *Process) checkLoss() error {
 	switch {
 	case p.relay.hasMissed.Load() && !p.relay.hasSent.Load():
 		return errUnsentInput(l.path)
+	case p.complaints.lacksNetwork && !p.relay.hasSent.Load() && !t.isFilter:
+		return errRemovesOffline(l.path)
 	case l.stored != "" && (isSaved || t.isFilter):
 		return nil
 	case l.stored != "":

@@ -150,6 +150,10 @@ func errRemovesInput(input string) error {
 		"If it is meant to delete files, %s --filter", input, repeatNew)
 }
 
+func errRemovesOffline(input string) error {
+	return permanentf("it removes %q after the sandbox has kept it from the network, so the file stays%s", input, networkAdvice(true))
+}
+
 // errUnsentInput is not permanent, so that the call waits for the server.
 func errUnsentInput(input string) error {
 	return fmt.Errorf("it removes %q although it could not reach its server, so the file stays", input)

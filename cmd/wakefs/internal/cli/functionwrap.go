@@ -205,6 +205,9 @@ func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 			name = "{due}"
 		}
 		fmt.Fprintf(out, "what it prints goes to the log; to keep that, add --stdout '{out}/%s.txt'\n", name)
+		if f.Image == nil && !f.InResults {
+			fmt.Fprintf(out, "what it writes into its current folder goes to %s; to get that in %s, pass {out}\n", f.State, o.Out)
+		}
 	}
 	if len(f.Keeps) > 0 && !f.InResults {
 		fmt.Fprintf(out, "keeps between calls: %s\n", readable(someNames(f.Keeps)))

@@ -15,9 +15,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A function's folder is meant for git. A file is secluded if other users cannot read it or git
-// ignores it, unless git tracks it anyway. Git must ignore the copy of such a file, and the record,
-// which has contents and words of all copies.
+// A function's folder is meant for git. A file is secluded if it is hidden, if other users cannot
+// read it, or if git ignores it, unless git tracks it anyway. Git must ignore the copy of such a
+// file, and the record, which has contents and words of all copies.
 
 // findSecluded sets Secluded and Ignored.
 func (b *builder) findSecluded() error {
@@ -49,7 +49,9 @@ func (b *builder) findSecluded() error {
 			if err != nil {
 				return err
 			}
-			if slices.Contains(ignored, name) || (mode&0o004 == 0 && !slices.Contains(tracked, name)) {
+			// A hidden file often has passwords, and its line in .gitignore may come later.
+			isPrivate := mode&0o004 == 0 || name[0] == '.'
+			if slices.Contains(ignored, name) || (isPrivate && !slices.Contains(tracked, name)) {
 				b.Secluded = append(b.Secluded, sourcesOf[p]...)
 			}
 		}
@@ -71,12 +73,8 @@ func isInRepository(dir string) bool {
 	return exists(filepath.Join(dir, ".git")) || (dir != "/" && isInRepository(filepath.Dir(dir)))
 }
 
-// askGit returns the names that a git command prints in a directory, or none outside a repository.
+// askGit returns the names that a git command prints in a directory.
 func askGit(dir, input string, args ...string) ([]string, error) {
-	if !isInRepository(dir) {
-		return nil, nil
-	}
-
 	git := exec.Command("git", append([]string{"-C", dir}, args...)...)
 	git.Stdin = strings.NewReader(input)
 	out, err := git.Output()
@@ -86,16 +84,50 @@ func askGit(dir, input string, args ...string) ([]string, error) {
 // ignoredByGit returns those of the names in a directory that git ignores, or all if git cannot
 // tell.
 func ignoredByGit(dir string, names []string) []string {
+	if !isInRepository(dir) {
+		return ignoredLater(dir, names)
+	}
+
+	return checkIgnore(dir, names)
+}
+
+func checkIgnore(dir string, names []string, options ...string) []string {
 	const noneIgnored = 1 // the exit code
-	ignored, err := askGit(dir, "./"+strings.Join(names, "\x00./"), "check-ignore", "-z", "--stdin")
+	ignored, err := askGit(dir, "./"+strings.Join(names, "\x00./"), append(options, "check-ignore", "-z", "--stdin")...)
 	if exit, ok := errors.AsType[*exec.ExitError](err); err != nil && (!ok || exit.ExitCode() != noneIgnored) {
 		return names
 	}
 	return mapped(ignored, filepath.Clean)
 }
 
+// ignoredLater is ignoredByGit for a directory that may become a part of a repository.
+func ignoredLater(dir string, names []string) []string {
+	top := ""
+	for at := dir; at != "/"; at = filepath.Dir(at) {
+		if exists(filepath.Join(at, ".gitignore")) {
+			top = at
+		}
+	}
+	if top == "" {
+		return nil
+	}
+
+	empty, err := os.MkdirTemp("", "wakefs-git")
+	if err != nil {
+		return names
+	}
+	defer os.RemoveAll(empty)
+	if exec.Command("git", "init", "-q", "--bare", empty).Run() != nil {
+		return names
+	}
+	return checkIgnore(dir, names, "--git-dir", empty, "--work-tree", top)
+}
+
 // trackedByGit returns those of the paths below a directory that git is known to track.
 func trackedByGit(dir string, names []string) []string {
+	if !isInRepository(dir) {
+		return nil
+	}
 	tracked, _ := askGit(dir, "", append([]string{"--literal-pathspecs", "ls-files", "-z", "--"}, names...)...)
 	return tracked
 }

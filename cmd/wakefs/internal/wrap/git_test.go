@@ -29,6 +29,10 @@ func TestGitGetsNoPrivateContent(t *testing.T) {
 		{name: "db.conf", setUp: "echo /db.conf >.gitignore"},
 		{name: "d [1].conf", setUp: "chmod 640 d*.conf"},
 		{name: ".env", setUp: "echo .env >.git/info/exclude"},
+		{name: ".env", setUp: "true"},
+		{name: ".env", setUp: "git add .env", isAdded: true},
+		{name: "db.conf", setUp: "rm -r .git; echo /db.conf >.gitignore"},
+		{name: "db.conf", setUp: "rm -r .git; echo /other >.gitignore", isAdded: true},
 		{name: "etc/db.conf", setUp: "chmod 700 etc"},
 		{name: "lib.sh", setUp: "chmod 700 lib.sh"},
 		{name: "db.conf", setUp: "mv db.conf real; ln -s real db.conf; echo real >.gitignore"},
@@ -42,7 +46,7 @@ func TestGitGetsNoPrivateContent(t *testing.T) {
 			}
 		}
 
-		added := inShell(t, "git add -A f; git grep --cached '' f")
+		added := inShell(t, "git init -q; git add -A f; git grep --cached '' f")
 		hasContent := strings.Contains(added, "hunter2") || strings.Contains(added, base64.StdEncoding.EncodeToString([]byte(private)))
 		if hasContent != tt.isAdded || !strings.Contains(added, "f/f.go:") || strings.Contains(added, "f/f.terminal:") != tt.isAdded {
 			t.Errorf("after %s, git adds:\n%s", tt.setUp, added)

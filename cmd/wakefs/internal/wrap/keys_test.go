@@ -14,9 +14,9 @@ func TestKeyIsCopiedOnlyIfWithNamesIt(t *testing.T) {
 		script, argument, with string
 		refusal, copied        string
 	}{
-		{script: `ssh -i "id_rsa"`, refusal: "--without id_rsa"},
+		{script: `ssh-keygen -yf "id_rsa"`, refusal: "--without id_rsa"},
 		{argument: "id_rsa", refusal: "--without id_rsa"},
-		{script: `ssh -i "id_rsa"`, with: "id_rsa", copied: "id_rsa"},
+		{script: `ssh-keygen -yf "id_rsa"`, with: "id_rsa", copied: "id_rsa"},
 		{script: "cat text/* binary/*"},
 		{with: "."},
 		{with: "text"},

@@ -23,7 +23,13 @@ var sandboxVariables = []string{"PATH", "HOME", "TMPDIR", "LANG", "TZ", "PWD", "
 var harmlessVariables = strings.Fields(`BASH BASH_VERSION EUID HOSTTYPE IFS MACHTYPE OPTARG OPTIND OSTYPE PPID PS1 PS4 RANDOM UID
 	CLICOLOR COLORTERM COLUMNS LINES LS_COLORS NO_COLOR PAGER TERM TERM_PROGRAM`)
 
-const networkPrograms = `curl|wget|psql`
+// networkPrograms are of no use without a server. copyPrograms need one for a remoteOperand.
+const (
+	networkPrograms = `curl|wget|psql|ssh|scp|sftp|lftp|smbclient|s3cmd|gsutil|mosquitto_pub|msmtp|sendmail`
+	copyPrograms    = `rsync|rclone`
+)
+
+var remoteOperand = regexp.MustCompile(`(?m)^(?:[\w.$-]+@)?[\w.$-]+:\S*$`)
 
 var (
 	absolutePath = regexp.MustCompile(`(?:^|[\s"'=(<>-])(/[\w.-]+(?:/[\w.-]+)+)(/?[$%{*]|["']\s*\+)?`)
@@ -31,7 +37,11 @@ var (
 	inTemporary = regexp.MustCompile(`(?:\b(?:gettempdir|tmpdir)\(\)|["']/tmp["'])\)?\s*[,/+]\s*["']/?`)
 	// isScratch matches the temporary paths that no later call needs.
 	isScratch = regexp.MustCompile(`XXX|[._-]$|\.(?:lock|lck|pid|tmp)$`)
-	variable  = regexp.MustCompile(`(?:(?:environ|ENV|env)(?:\.get\(|\[|\{|\.)["']?|getenv\(["'])([A-Z][A-Z0-9_]*)`)
+	// variable captures a name that follows an accessor of the environment.
+	variable = regexp.MustCompile(`(?:(?:environ|ENV|env)(?:\.get\(|\[|\{|\.)["']?|getenv\(["'])([A-Z][A-Z0-9_]*)`)
+	// quotedName captures a name that a script may pass to a helper or to another accessor.
+	quotedName  = regexp.MustCompile(`[(\[,] *["']([A-Z][A-Z0-9_]+)["']`)
+	hasAccessor = regexp.MustCompile(`(?i)environ|getenv|\bENV\b`)
 	// network matches a library, or a program at the start of a string or of a command in one.
 	network = regexp.MustCompile(`(?m)(?:^|["'\x60|;&(] *)(?:/\S+/)?(?:` + networkPrograms + `)(?:$|["'\x60]| +[-$"'{%]| +\S*://)|` +
 		`\b(?:urlopen|(?:import|from) (?:[\w.]+, *)*(?:requests|httpx|smtplib|http\.client))\b`)
@@ -54,12 +64,17 @@ func (b *builder) checkDifferences() error {
 
 		b.checkPaths(name, text, shell)
 		b.checkVariables(name, append(shell.variables, captured(variable, text)...))
+		if hasAccessor.MatchString(text) {
+			b.checkVariables(name, captured(quotedName, text))
+		}
 		if slices.ContainsFunc(shell.programs, func(word string) bool { return strings.Contains(word, computed) }) {
 			b.warnOfReplaced(name)
 		}
 
 		started := append(calledBy(text, false, false), shell.programs...)
 		connects := slices.ContainsFunc(started, func(word string) bool { return is(networkPrograms, filepath.Base(word)) })
+		copies := slices.ContainsFunc(shell.programs, func(word string) bool { return is(copyPrograms, filepath.Base(word)) })
+		connects = connects || copies && remoteOperand.MatchString(text)
 		if (connects || network.MatchString(text)) && len(b.o.Servers) == 0 && !b.o.WithoutNetwork {
 			b.differs(name+" uses the network, which a call does not have", "--server HOST:PORT for each server", "--without-network")
 		}

@@ -22,9 +22,9 @@ type shellScript struct {
 
 	values    map[string]string
 	functions []string
-	assigned  []string         // the variables that it sets to values which only a call knows
-	uses      map[string][]use // of each absolute path, in order; see shellpaths.go
-	open      []syntax.Node    // the nodes that visit is in, from the outside
+	assigned  map[string][][]syntax.Node // for each variable, the conditions of its assignments
+	uses      map[string][]use           // of each absolute path, in order; see shellpaths.go
+	open      []syntax.Node              // the nodes that visit is in, from the outside
 }
 
 // parseShell reads a script. home is $HOME.
@@ -33,6 +33,7 @@ type shellScript struct {
 // a statement with an error is read as a list of simple commands, and parsing resumes at the next.
 func parseShell(text, home string) *shellScript {
 	s := &shellScript{values: map[string]string{"TMPDIR": "/tmp", "HOME": cmp.Or(home, computed)}, uses: map[string][]use{}}
+	s.assigned = map[string][][]syntax.Node{}
 	for rest := s.read(text); rest != ""; rest = s.read(rest) {
 		var line string
 		line, rest, _ = strings.Cut(strings.TrimLeft(rest, " \t\n;"), "\n")
@@ -73,22 +74,22 @@ func (s *shellScript) visit(node syntax.Node) bool {
 			s.functions = append(s.functions, node.Name.Value)
 		}
 	case *syntax.WordIter:
-		s.assigned = append(s.assigned, node.Name.Value)
+		s.noteAssigned(node.Name.Value, node)
 	case *syntax.Assign:
 		if node.Name != nil && node.Value != nil {
 			s.open = append(s.open, node)
 			syntax.Walk(node.Value, s.visit)
 			s.open = s.open[:len(s.open)-1]
 			s.values[node.Name.Value] = s.expand(node.Value.Parts)
-			s.assigned = append(s.assigned, node.Name.Value)
+			s.noteAssigned(node.Name.Value, node)
 			return false
 		}
 		if node.Name != nil && !node.Naked && !node.Append {
-			s.assigned = append(s.assigned, node.Name.Value)
+			s.noteAssigned(node.Name.Value, node)
 		}
 	case *syntax.ParamExp:
 		if node.Param != nil {
-			s.noteRead(node.Param.Value)
+			s.noteRead(node.Param.Value, node)
 		}
 	case *syntax.Word:
 		value := s.expand(node.Parts)
@@ -98,21 +99,49 @@ func (s *shellScript) visit(node syntax.Node) bool {
 		}
 		s.noteUse(node, value)
 		if s.isInArithmetic() && node.Lit() != "" {
-			s.noteRead(node.Lit()) // as in $((100 + VAT))
+			s.noteRead(node.Lit(), node) // as in $((100 + VAT))
 		}
 	case *syntax.CallExpr:
 		command := s.expandAll(node.Args)
 		s.programs = append(s.programs, startedBy(command)...)
-		if len(command) > 0 && command[0] == "read" {
-			s.assigned = append(s.assigned, command[1:]...)
+		for i := 1; i < len(command); i++ {
+			switch command[0] {
+			case "read":
+				s.noteAssigned(command[i], node)
+			case "printenv":
+				addOnce(&s.variables, command[i])
+			}
 		}
 	}
 	s.open = append(s.open, node)
 	return true
 }
 
-func (s *shellScript) noteRead(variable string) {
-	if s.values[variable] == "" && !slices.Contains(s.assigned, variable) {
+// conditions returns the branches of if and case, and the right sides of && and ||, that visit is in
+// at a node.
+func (s *shellScript) conditions(at syntax.Node) []syntax.Node {
+	return slices.DeleteFunc(slices.Clone(s.open), func(node syntax.Node) bool {
+		switch node := node.(type) {
+		case *syntax.IfClause, *syntax.CaseItem:
+			return false
+		case *syntax.BinaryCmd:
+			return node.Op != syntax.AndStmt && node.Op != syntax.OrStmt || !at.Pos().After(node.OpPos)
+		}
+		return true
+	})
+}
+
+func (s *shellScript) noteAssigned(variable string, at syntax.Node) {
+	s.assigned[variable] = append(s.assigned[variable], s.conditions(at))
+}
+
+// noteRead notes a variable unless the script has set it on the way to a node.
+func (s *shellScript) noteRead(variable string, at syntax.Node) {
+	here := s.conditions(at)
+	isOnTheWay := func(there []syntax.Node) bool {
+		return len(there) <= len(here) && slices.Equal(there, here[:len(there)])
+	}
+	if !slices.ContainsFunc(s.assigned[variable], isOnTheWay) {
 		addOnce(&s.variables, variable)
 	}
 }
