@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // removedNote lists the IDs of the removed users, whose functions must not run.
@@ -54,14 +53,14 @@ func (e *edit) noteRemoval(u *User) error {
 }
 
 // Barred says why a user ID may not act, as of at most a second ago. It returns "" if it may.
-func (s *Store) Barred(ctx context.Context, uid uint32) (funcapi.Bar, error) {
+func (s *Store) Barred(ctx context.Context, uid uint32) (fs.Bar, error) {
 	d, err := s.Recent(ctx)
 	if err != nil {
 		return "", err
 	}
 	if u := d.WithUID(uid); u != nil {
 		if u.Suspended {
-			return funcapi.OwnerSuspended, nil
+			return fs.OwnerSuspended, nil
 		}
 		return "", nil
 	}
@@ -70,5 +69,5 @@ func (s *Store) Barred(ctx context.Context, uid uint32) (funcapi.Bar, error) {
 	if err != nil || !slices.Contains(*removed, uid) {
 		return "", err
 	}
-	return funcapi.OwnerRemoved, nil
+	return fs.OwnerRemoved, nil
 }

@@ -117,8 +117,8 @@ type (
 		On      List[string] `json:"on"`
 		Owner   uint32       `json:"owner"`
 		// OwnerIs says that the function is disabled because of its owner's account.
-		OwnerIs  funcapi.Bar `json:"owner_is,omitempty"`
-		Deployed time.Time   `json:"deployed"` // 1970 if never deployed
+		OwnerIs  fs.Bar    `json:"owner_is,omitempty"`
+		Deployed time.Time `json:"deployed"` // 1970 if never deployed
 		// like Deployed, but absent if never deployed
 		DeployedAt time.Time `json:"deployed_at,omitzero"`
 		Queued     uint64    `json:"queued"`

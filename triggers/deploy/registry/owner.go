@@ -7,7 +7,6 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
-	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
 // NoGroup is the group of a function whose user may not be in the group of its script.
@@ -20,7 +19,7 @@ type Accounts interface {
 	// primary group.
 	Identity(ctx context.Context, uid uint32) (cred *fs.Cred, ownGroup bool, err error)
 	// Barred says why the functions of a user ID must not run, as of at most a second ago.
-	Barred(ctx context.Context, uid uint32) (funcapi.Bar, error)
+	Barred(ctx context.Context, uid uint32) (fs.Bar, error)
 	// Refresh makes the other methods reflect all changes that were committed before the call.
 	Refresh(ctx context.Context) error
 }
@@ -30,14 +29,14 @@ type NoAccounts struct{}
 
 func (NoAccounts) Identity(context.Context, uint32) (*fs.Cred, bool, error) { return nil, false, nil }
 func (NoAccounts) Refresh(context.Context) error                            { return nil }
-func (NoAccounts) Barred(context.Context, uint32) (funcapi.Bar, error)      { return "", nil }
+func (NoAccounts) Barred(context.Context, uint32) (fs.Bar, error)           { return "", nil }
 
 // Present returns the registrations, in which the functions of barred users are disabled. That is
 // not stored, so a function runs again when its user is resumed, or when it gets another owner.
 func Present(ctx context.Context, meta fs.Meta, accounts Accounts) ([]fs.Trigger, error) {
 	list, err := meta.Triggers(ctx)
 	for i := 0; i < len(list) && err == nil; i++ {
-		var bar funcapi.Bar
+		var bar fs.Bar
 		bar, err = BarOf(ctx, accounts, &list[i])
 		list[i].Disabled = list[i].Disabled || bar != ""
 	}
@@ -45,7 +44,7 @@ func Present(ctx context.Context, meta fs.Meta, accounts Accounts) ([]fs.Trigger
 }
 
 // BarOf says why the owner of a function may not run it.
-func BarOf(ctx context.Context, accounts Accounts, t *fs.Trigger) (funcapi.Bar, error) {
+func BarOf(ctx context.Context, accounts Accounts, t *fs.Trigger) (fs.Bar, error) {
 	if t.Owner.UID == 0 || IsWatch(t.Name) {
 		return "", nil
 	}

@@ -1,4 +1,4 @@
-package funcapi
+package fs
 
 // A Bar says why the functions of a user are disabled. It is empty if they are not.
 type Bar string
