@@ -114,7 +114,7 @@ func (a *admission) add(v *admit.Verdict, spec *script.Spec) {
 	isReady := v.Ready || isLaterStep || sharesReadyRule(spec, &shown.Event)
 	if isReady {
 		a.pass.Ready = true
-		a.pass.Waited = a.pass.Waited || v.Past.Met != nil
+		a.pass.Waited = a.pass.Waited || v.Past.Met != nil && v.Past.Met.Ino != v.File.Ino
 	}
 	if isReady || shown.Event.Step > 0 {
 		a.pass.Judged = append(a.pass.Judged, v.Reads...)

@@ -585,3 +585,28 @@ func TestUnitListsNoResultOfAnEarlierDelivery(t *testing.T) {
 		})
 	}
 }
+
+// The obstacle is the folder of the call's own event.
+func TestQuietFolderNamesAnOutdatedResult(t *testing.T) {
+	calls := 0
+	sum := func(c *wake.Context, e wake.Event) error {
+		calls++
+		return collectFolder(c, e.Path)
+	}
+	onPipeline(t, handlers{"sum": sum}, func(t *testing.T, s *stage) {
+		s.deployWith("sum", "on ready /out/*/", "settle 5s")
+		s.send("d1", "1", "2")
+		s.wantCollected("12")
+		s.send("d1", "3", "bad")
+		s.wantCollected("12")
+
+		s.remove("/parts/d1/b.p")
+		s.wantCollected("12")
+		s.wantBlamed("sum", `it waits until "/out/d1/b.p" is deleted or replaced, which convert made from an earlier delivery`)
+		s.remove("/out/d1/b.p")
+		s.wantCollected("12", "3")
+		if calls != 3 {
+			t.Errorf("sum has had %d calls", calls)
+		}
+	})
+}

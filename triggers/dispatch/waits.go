@@ -40,14 +40,10 @@ func (d *Dispatcher) retryLater(call []fs.Invocation, reason wait.Reason) []fs.I
 	return d.delay(call, sched.Wait{Reason: reason, Until: d.now() + int64(retry.ClusterRetry)})
 }
 
-// awaitFile sends a call that was kept from a file to the gate again, which lets it wait there.
+// awaitFile sends a call that was kept from a file to the gate again, which lets it wait there. The
+// gate must get each obstacle, or it would admit the call again at once.
 func (d *Dispatcher) awaitFile(ctx context.Context, a *admission, met *gate.Obstacle) []fs.Invocation {
 	w := sched.Wait{Reason: met.Reason(), Ran: true}
-	if slices.ContainsFunc(a.shown, func(inv fs.Invocation) bool { return isArrivalOf(&inv, met.Ino) }) {
-		w.Own = true
-		return d.delay(a.call, w) // the rest of a batch goes on
-	}
-
 	if met.Awaited != nil { // each event asks again for itself, by the inode
 		w.Met = met
 		return d.delay(a.call, w)
@@ -64,8 +60,10 @@ func (d *Dispatcher) awaitFile(ctx context.Context, a *admission, met *gate.Obst
 
 	// If some events of a batch are about that file, the others go on without them.
 	var about, others []fs.Invocation
-	for _, inv := range a.call {
-		if inv.Event.Path == met.RealPath || inv.Event.OldPath == met.RealPath {
+	for i, inv := range a.call {
+		isOwn := isArrivalOf(&a.shown[i], met.Ino)
+		w.Own = w.Own || isOwn
+		if isOwn || inv.Event.Path == met.RealPath || inv.Event.OldPath == met.RealPath {
 			about = append(about, inv)
 		} else {
 			others = append(others, inv)
