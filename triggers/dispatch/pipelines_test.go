@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -609,4 +610,87 @@ func TestQuietFolderNamesAnOutdatedResult(t *testing.T) {
 			t.Errorf("sum has had %d calls", calls)
 		}
 	})
+}
+
+func TestDeletedSourceIsLeftOutOrCleanedUp(t *testing.T) {
+	const a, b, c, marker = "/parts/d1/a.p", "/parts/d1/b.p", "/parts/d1/c.p", "/parts/d1/done"
+	moves := func(c *wake.Context, e wake.Event) error {
+		return errors.Join(convertTo("/out")(c, e), c.Remove(e.Path))
+	}
+	results := func(c *wake.Context, _ wake.Event) error { return collectFolder(c, "/out/d1") }
+	rules := map[string][]string{
+		"marker":  {"on ready /parts/*/done", "needs ."},
+		"results": {"on ready /out/*/", "settle 5s"},
+		"sources": {"on ready /parts/*/", "settle 5s"},
+	}
+	send := func(s *stage, parts ...string) { s.send("d1", parts...); time.Sleep(time.Minute) }
+
+	for name, tt := range map[string]struct {
+		units   string
+		moves   bool // the call removes its source
+		act     func(s *stage)
+		earlier []string
+		waits   bool // for the result of b
+		want    string
+	}{
+		"the folder is sent again": {
+			units: "marker results sources", earlier: []string{"12"}, waits: true, want: "3",
+			act: func(s *stage) { send(s, "1", "2"); s.remove(a, b, marker, "/parts/d1"); send(s, "3") },
+		},
+		"the folder is sent again after a failure": {
+			units: "marker results sources", waits: true, want: "3",
+			act: func(s *stage) { send(s, "bad", "2"); s.remove(a, b, marker, "/parts/d1"); send(s, "3") },
+		},
+		"a part is left out": {
+			units: "marker results sources", earlier: []string{"12"}, waits: true, want: "3",
+			act: func(s *stage) { send(s, "1", "2"); s.remove(b); send(s, "3") },
+		},
+		"the folder is emptied first": {
+			units: "marker results sources", earlier: []string{"12"}, waits: true, want: "3",
+			act: func(s *stage) { send(s, "1", "2"); s.remove(a, b, marker); send(s, "3") },
+		},
+		"only the marker is new": {
+			units: "marker", earlier: []string{"12"}, waits: true, want: "1",
+			act: func(s *stage) { send(s, "1", "2"); s.remove(b); send(s) },
+		},
+		"the sender cleans up before the marker": {
+			units: "marker", want: "12",
+			act: func(s *stage) { s.Write(b, "2"); time.Sleep(time.Minute); s.remove(b); send(s, "1") },
+		},
+		"the sender cleans up in the second delivery": {
+			units: "marker", earlier: []string{"12"}, want: "34",
+			act: func(s *stage) { send(s, "1", "2"); s.Write(b, "4"); time.Sleep(time.Minute); s.remove(b); send(s, "3") },
+		},
+		"the sender cleans up in a pause": {
+			units: "results", earlier: []string{"12"}, want: "123",
+			act: func(s *stage) { send(s, "1", "2"); s.remove(a, b); s.Write(c, "3") },
+		},
+		"the calls clean up": {
+			units: "marker results", moves: true, earlier: []string{"12"}, want: "32",
+			act: func(s *stage) { send(s, "1", "2"); send(s, "3") },
+		},
+		"a pass follows a cleanup": {
+			units: "results", earlier: []string{"12"}, want: "12",
+			act: func(s *stage) { send(s, "1", "2"); s.remove(b); s.runOver("convert", "/parts/d1/*.p") },
+		},
+	} {
+		for unit := range strings.FieldsSeq(tt.units) {
+			t.Run(name+"/"+unit, func(t *testing.T) {
+				more := handlers{"sum": results}
+				if tt.moves {
+					more["convert"] = moves
+				}
+				onPipeline(t, more, func(t *testing.T, s *stage) {
+					s.deployWith("sum", rules[unit]...)
+					tt.act(s)
+					if tt.waits {
+						s.wantCollected(tt.earlier...)
+						s.wantBlamed("sum", `it waits until "/out/d1/b.p" is deleted or replaced, which convert made from an earlier delivery`)
+						s.remove("/out/d1/b.p")
+					}
+					s.wantCollected(append(slices.Clip(tt.earlier), tt.want)...)
+				})
+			})
+		}
+	}
 }

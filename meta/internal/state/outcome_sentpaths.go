@@ -48,6 +48,9 @@ func (x *sent) decode(d *fs.Decoder) {
 	x.removed, x.now, x.head = d.Bool(), d.String(), d.String()
 }
 
+// isTakenByCall reports whether the call has removed the file from its path, or moved it.
+func (x *sent) isTakenByCall() bool { return x.end.call != 0 && (x.removed || x.now != "") }
+
 func keySent(id ledgerID, p string) []byte {
 	sum := sha256.Sum256([]byte(p))
 	return append(append(key1(nil, tagSent, id), 0), sum[:16]...)
@@ -93,7 +96,7 @@ func (q *txQueue) noteSent(s *stats, p string, x sent) error {
 // there ends. Running the earlier file again would put its results over the later ones. last may be
 // nil.
 func (q *txQueue) supersede(s *stats, last, next *sent) error {
-	hasLeft := last != nil && last.end.call != 0 && (last.removed || last.now != "")
+	hasLeft := last != nil && last.isTakenByCall()
 	if !hasLeft || next.ino == last.nowIno || next.ino == 0 {
 		return nil
 	}

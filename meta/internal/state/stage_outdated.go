@@ -56,13 +56,15 @@ func (t *txn) noteFeeders(s *stats) error {
 }
 
 // noteMarkerName leaves the name of a handled marker with its folder, since the glob for markers
-// may fit any entry of a large folder.
+// may fit any entry of a large folder. The entry also outlasts that marker (stage_resent.go).
 func (t *txn) noteMarkerName(s *stats, marker string) error {
 	dir, _, err := t.events.find(dirOf(marker))
 	if dir == nil || s.id == 0 || s.fedBy[0] == 0 {
 		return err
 	}
-	return t.queue.putBeside(dir, outcome{ledger: s.id.parts(), link: headName(marker), aside: folderHash(marker), sentTo: baseOf(marker)})
+	return t.queue.putBeside(dir, outcome{
+		ledger: s.id.parts(), link: headName(marker), aside: folderHash(marker), sentTo: baseOf(marker), seen: t.lastSeenByCall(),
+	})
 }
 
 // headsOver returns the paths that may be the heads of a function's handled units with a part.
@@ -184,14 +186,4 @@ func isOutdated(r kv.Reader, made *fs.Origin, now *inode) (bool, error) {
 	}
 	list, err := getOutcomes(r, now.Ino)
 	return !slices.ContainsFunc(list, func(o outcome) bool { return o.ledger == s.id && o.isSuccessWith(now) }), err
-}
-
-// isOlderThanFolder reports whether a result was made before the present folder got its path.
-func isOlderThanFolder(r kv.Reader, n *inode, folder string) (bool, error) {
-	at, _, err := entryAt(r, folder)
-	if err != nil {
-		return false, err
-	}
-	named, err := namedBy(r, at)
-	return named > n.Edited, err
 }

@@ -181,9 +181,8 @@ func (s *stageSearch) searchOutdated(n *inode) error {
 			return true, nil
 		}
 		outdated, err := isOutdated(s.r, made, now)
-		hasLeftMarker := now == nil && s.folder != "" && s.sources.hasMarker && s.isOfPart(a)
-		if !outdated && err == nil && hasLeftMarker {
-			outdated, err = isOlderThanFolder(s.r, n, s.folder)
+		if !outdated && err == nil && now == nil && s.sources != nil {
+			outdated, err = s.isLeftOut(n, &a)
 		}
 		if !outdated || err != nil {
 			return true, err
@@ -254,7 +253,7 @@ func mayHaveTaken(r kv.Reader, a *fs.Ancestor) (bool, error) {
 		return false, err
 	}
 	x, err := s.sentAt(r, a.Path)
-	return x == nil || x.end.call != 0 && (x.removed || x.now != ""), err
+	return x == nil || x.isTakenByCall(), err
 }
 
 // searchParts applies rule 1 to the unit's own parts.
@@ -317,8 +316,9 @@ func (s *stageSearch) findParts(reader fs.InvocationID) (err error) {
 	if head.IsFolderArrival() || w.needsFolder {
 		s.folder = unit.Path
 		s.sources = s.sourcesOf(reader)
+		s.sources.seen, err = s.lastSeenByUnit()
 	}
-	return nil
+	return err
 }
 
 // searchSource offers the events for one source that began before an invocation, and reports

@@ -31,6 +31,11 @@ type unitSources struct {
 	hasMarker bool
 	complete  bool // all files were examined
 
+	// See stage_resent.go.
+	seen      fs.TxNum // by the last call for the unit, or 0
+	hasNews   bool     // a file has come since
+	isRenewed bool     // a result that was there has been made from a new source since
+
 	// Of the events that need no person, only those count that began before this invocation. Otherwise
 	// a busy inbox would hold up its folders of results for ever. 0: the next search sets it.
 	horizon fs.InvocationID
@@ -73,6 +78,9 @@ func (s *stageSearch) surveySources() error {
 			return true, nil
 		}
 		n, err := getInode(s.r, e.Ino)
+		if err == nil {
+			err = s.noteNews(p, n)
+		}
 		if err != nil {
 			return false, err
 		}
