@@ -92,9 +92,9 @@ const (
 	// next call is the call for the failure.
 	StageGivenUp Stage = "given-up"
 	// StageLost is the dead letter of a whole version that was overwritten or moved away before its
-	// call, or overwritten after a failed one, at a function that removes, moves, books or sends its
-	// files. It cannot be retried, and no later content supersedes it. It ends when it is dropped, or
-	// when the file returns and is handled.
+	// call, or overwritten after a failed or undone one, at a function that removes, moves, books or
+	// sends its files. It cannot be retried, and no later content supersedes it. It ends when it is
+	// dropped, or when the file returns and is handled.
 	StageLost Stage = "lost"
 )
 

@@ -182,7 +182,7 @@ func (r *Rerun) Why() string {
 		return "it has been deleted, so its results do not return; restore it from the trash to run it"
 	case "overwritten":
 		return "the version that the call had has been overwritten, so its results do not return; " +
-			"copy it from the trash under a free name to run it"
+			"copy it from the trash under a free name to run it, and then drop its dead letter"
 	case "moved":
 		return "it has been moved out of the function's rules, so its results do not return; move it back to run it"
 	case "superseded":

@@ -414,11 +414,17 @@ func (t *txn) describeLoss(w *subscriber, s *stats, inv *fs.Invocation, successo
 	} else if maySend {
 		lead = "this version was overwritten before or during its call, so ask the receiver whether it has been sent; "
 	}
+	where, err := t.whereIsVersion(inv)
+	return lead + where, err
+}
+
+// whereIsVersion says where a person finds the overwritten version of an arrival.
+func (t *txn) whereIsVersion(inv *fs.Invocation) (string, error) {
 	kept, err := t.trashPathOf(inv)
 	if kept == "" {
-		return lead + "the trash does not have it, but a snapshot may", err
+		return "the trash does not have it, but a snapshot may", err
 	}
-	return lead + "the trash has it as " + kept, err
+	return "the trash has it as " + kept, err
 }
 
 // isAccountedFor reports whether a record covers the version of an arrival, or its loss is known
@@ -522,7 +528,7 @@ func (t *txn) trashPathOf(inv *fs.Invocation) (string, error) {
 
 		var kept pastInode
 		kept, err = findInTrash(t.shared(), held.show)
-		if err == nil && kept.n.Overwritten == a.Overwritten && kept.n.DataVersion >= a.Content {
+		if err == nil && kept.n.Overwritten <= a.Overwritten && kept.n.DataVersion >= a.Content {
 			p, err := pathInTrash(t.shared(), held.show)
 			return "/" + fs.PastName + "/" + fs.TrashName + p, err
 		}

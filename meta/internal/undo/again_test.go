@@ -137,7 +137,8 @@ func TestWhichFilesRunAgain(t *testing.T) {
 
 		"deleted":       {script: booked + "; rm /in/a", want: "deleted:/in/a"},
 		"moved outside": {script: booked + "; mv /in/a /out/a", want: "moved:/out/a"},
-		"booked twice":  {script: booked + "; write /in/a 2; bad: write /out/r 2", want: "/in/a overwritten:/in/a"},
+		"booked twice":  {script: booked + "; write /in/a 2; bad: write /out/r 2", want: "/in/a /in/a overwritten:/in/a"},
+		"overwritten":   {script: booked + "; write /in/a 2; good: write /out/s 2", want: "/in/a overwritten:/in/a"},
 		"superseded":    {script: "write /in/a 1; bad: mv /in/a /out/a; write /in/a 2; good: rm /in/a", want: "superseded:/in/a"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -225,4 +226,22 @@ func TestBatchThatHasPostponedAFile(t *testing.T) {
 	o.do(append(o.ops(o.v, "write /out/b 1"), &fs.Ack{ID: 1, Version: "bad", Again: true}, &fs.Ack{ID: 2, Version: "bad"})...)
 	o.play("bad: write /out/a 1")
 	expect(t, "the queue", o.again(nil), "/in/a /in/b")
+}
+
+func TestOverwrittenVersionNeedsAPerson(t *testing.T) {
+	for _, overwrite := range []string{"write /in/a 2", "write /out/t 2; mv /out/t /in/a"} {
+		o := newOffice(t, fs.EventArrive|fs.EventReady)
+		o.play("write /in/a 1; bad: write /out/r 1; " + overwrite + "; bad: write /out/r 2")
+		o.again(nil)
+		o.again(nil)
+		o.play("good: write /out/r 2")
+
+		letters, err := state.DeadLetters(o.v, "f", 0, 10)
+		o.must(err)
+		if len(letters) != 1 || !letters[0].Lost() {
+			t.Fatalf("after %q, the letters are %+v", overwrite, letters)
+		}
+		o.do(&fs.Requeue{IDs: []fs.InvocationID{letters[0].ID}, Drop: true, Skip: fs.SkipByPerson})
+		expect(t, "the states after the drop", o.states(), "a:done")
+	}
 }
