@@ -154,8 +154,8 @@ func (u *unitSources) add(next feed, results int) {
 }
 
 // isArchive reports whether one source is the whole delivery, so that the files beside it are other
-// deliveries. Without a marker that says so, that holds only directly in the inbox, and for a folder
-// with the source's name.
+// deliveries. Without a marker that says so, that holds only directly in the inbox, and for a
+// folder with the source's name.
 func (u *unitSources) isArchive(f *feed) bool {
 	return f.only != "" && (f.results > 1 || !u.complete) && (u.hasMarker || f.folder == f.inbox && u.isNamedAfter(f.only))
 }
