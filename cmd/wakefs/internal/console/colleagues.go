@@ -1,6 +1,8 @@
 package console
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"path"
 	"slices"
@@ -28,10 +30,22 @@ func (r *request) colleague() (c userfs.Colleague, name string, err error) {
 
 // entryName returns whom an entry of an ACL names.
 func (n *names) entryName(e acl.Entry) string {
-	if e.Tag == acl.NamedGroup {
+	switch e.Tag {
+	case acl.NamedGroup:
 		return "the group " + n.GroupName(e.ID)
+	case acl.Other:
+		return "users without an account"
 	}
 	return n.UserName(e.ID)
+}
+
+func (n *names) isHome(p string) bool {
+	for _, a := range n.directory().Users {
+		if a.Home == p {
+			return true
+		}
+	}
+	return false
 }
 
 var errSharedScripts = invalid("whoever may change a script can act as its owner; " +
@@ -107,8 +121,64 @@ func grantAccess(r *request) (reply, error) {
 			return r.askAboutSharing(p, name, way, closed, permissionsURL(p)), nil
 		}
 	}
+	r.outlastBrowser()
 	skipped, err := r.user.files.Share(r.Context(), p, c, write, way)
-	return done(permissionsURL(p), "Shared with "+name+"."+leftOut(skipped), ""), err
+	if err != nil {
+		return nil, err
+	}
+	return r.reportSharing(p, "Shared with "+name+".", skipped)
+}
+
+// outlastBrowser lets the request go on if the browser leaves, so that no half of a tree changes.
+func (r *request) outlastBrowser() { r.Request = r.WithContext(context.WithoutCancel(r.Context())) }
+
+// reportSharing ends a change of shares. It says who has access now, which may be others than the
+// shares of p suggest.
+func (r *request) reportSharing(p, text string, skipped userfs.Skipped) (reply, error) {
+	holders, err := r.user.files.Holders(r.Context(), p)
+	if userfs.IsDenied(err) { // the user has ended her own way there
+		return done("/shared", text+leftOut(skipped), ""), nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the share is changed, but check who has access now: %w", err)
+	}
+
+	readers := r.user.listHolders(p, holders, func(h userfs.Holder) string { return h.Reads })
+	writers := r.user.listHolders(p, holders, func(h userfs.Holder) string { return h.Changes })
+	text += " Who can read something here, apart from the owner: " + readers +
+		". Who can change something: " + writers + "."
+	return done(permissionsURL(p), text+leftOut(skipped), ""), nil
+}
+
+// maxPeople bounds the users and groups that a notice names.
+const maxPeople = 30
+
+// listHolders names those for whom use returns a path, each with that path unless it is top.
+func (u *user) listHolders(top string, holders []userfs.Holder, use func(userfs.Holder) string) string {
+	var names []string
+	var example string
+	for _, h := range holders {
+		p, where := use(h), ""
+		if p == "" {
+			continue
+		}
+		if p != top {
+			where = " (" + clip(60, p[len(top)+1:]) + ")"
+		}
+		if h.Who.Tag == acl.Other {
+			example = where
+		}
+		names = append(names, u.entryName(h.Who)+where)
+	}
+	if len(names) == len(holders) {
+		return "everybody" + example
+	}
+
+	slices.Sort(names)
+	if more := len(names) - maxPeople; more > 0 {
+		return strings.Join(names[:maxPeople], ", ") + " and " + number(more) + " more"
+	}
+	return cmp.Or(strings.Join(names, ", "), "nobody")
 }
 
 // askAboutSharing names what a share would open against expectations: beside the way, and closed
@@ -147,20 +217,19 @@ func revokeAccess(r *request) (reply, error) {
 	}
 	if a.IsDir() && !r.confirmed() {
 		return r.ask("Stop sharing "+path.Base(p)+" with "+name+"?", question{
-			Text:   []string{"This also ends their access to all that is shared separately below it."},
+			Text: []string{
+				"This also ends their access to all that is shared separately below it.",
+				"The files of those who may then no longer change the folder pass to " + r.user.UserName(a.UID) + ".",
+			},
 			Button: "Stop sharing", Danger: true, Back: permissionsURL(p),
 		}), nil
 	}
+	r.outlastBrowser()
 	skipped, err := r.user.files.Unshare(r.Context(), p, c)
 	if err != nil {
 		return nil, err
 	}
-	text := "No longer shared with " + name + "."
-	still, err := r.user.files.Admits(r.Context(), p, c)
-	if still {
-		text += " But the other permissions on this page still give access." + leftOut(skipped)
-	}
-	return done(permissionsURL(p), text, ""), err
+	return r.reportSharing(p, "No longer shared with "+name+".", skipped)
 }
 
 // sharedPage lists what others have shared with the user, or have handed over to her.

@@ -42,15 +42,18 @@ func rename(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	text := "Renamed " + quotedName(from) + " to " + quotedName(to) + "."
 	if to != from {
-		if err := r.user.files.Rename(r.Context(), from, to, r.confirmed()); err != nil {
+		target := func(string) string { return to }
+		copied, err := r.user.files.Move(r.Context(), s.paths, r.confirmed(), target)
+		if err != nil {
 			return r.askIfExposed(err, s, path.Dir(to))
 		}
+		text += r.afterMove(s.paths, target, copied)
 	}
 	next := fileURL(to)
 	if r.Form.Has("selection") { // from a row
 		next = r.backTo(r.filePath())
 	}
-	text := "Renamed " + quotedName(from) + " to " + quotedName(to) + "."
 	return done(next, text, r.shell("mv -nT", from, to)), nil
 }

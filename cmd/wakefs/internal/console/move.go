@@ -1,7 +1,6 @@
 package console
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/url"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/filename"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/userfs"
+	"github.com/wakefs/wakefs/fs/acl"
 )
 
 const (
@@ -50,9 +50,10 @@ func move(r *request) (reply, error) {
 	}
 	r.recordSelection(s)
 
-	// It goes on if the browser leaves, or a large folder could move without its sharing.
-	r.Request = r.WithContext(context.WithoutCancel(r.Context()))
-	if err := r.user.files.Move(r.Context(), s.paths, to, r.confirmed()); err != nil {
+	r.outlastBrowser()
+	target := func(p string) string { return path.Join(to, path.Base(p)) }
+	copied, err := r.user.files.Move(r.Context(), s.paths, r.confirmed(), target)
+	if err != nil {
 		return r.askIfExposed(err, s, to)
 	}
 	next := r.backTo(s.dir)
@@ -62,21 +63,50 @@ func move(r *request) (reply, error) {
 	command := r.shellFor("mv -n", append(slices.Clone(s.paths), to)...)
 	result := done(next, "Moved "+s.String()+" to "+clip(80, to)+".", command)
 	result.Undo = moveBack(s, to)
-	if !r.Form.Has("reshare") {
-		return result, nil
+	var outcome userfs.Reshared
+	if r.Form.Has("reshare") {
+		if outcome, err = r.reshare(s, to); err != nil {
+			return nil, fmt.Errorf("that has moved to %s, but check with whom it is shared: %w", to, err)
+		}
+		result.Text += " That folder's shares replace those of its former one." + leftOut(outcome.Skipped)
+		if result.Undo != nil {
+			result.Undo.Fields.Set("reshare", "yes")
+		}
 	}
-	outcome, err := r.reshare(s, to)
-	if err != nil {
-		return nil, fmt.Errorf("that has moved to %s, but check with whom it is shared: %w", to, err)
-	}
-	result.Text += " That folder's shares replace those of its former one." + leftOut(outcome.Skipped)
-	if outcome.Irreversible {
+	if copied || outcome.Irreversible {
 		result.Undo = nil
 	}
-	if result.Undo != nil {
-		result.Undo.Fields.Set("reshare", "yes")
-	}
+	result.Text += r.afterMove(s.paths, target, copied)
 	return result, nil
+}
+
+// afterMove says what a move has meant for colleagues. The new paths must be in one folder.
+func (r *request) afterMove(paths []string, target func(string) string, copied bool) (text string) {
+	if copied {
+		advice, keeps := r.trashAdvice()
+		if keeps {
+			advice = "Their owner finds them in the trash of their former folder."
+		}
+		text = " You now have copies of the files of others, and the originals are deleted. " + advice
+	}
+
+	moved := map[string][]string{} // by the former folder
+	for _, p := range paths {
+		moved[path.Dir(p)] = append(moved[path.Dir(p)], target(p))
+	}
+	var lockedOut []acl.Entry
+	for former, now := range moved {
+		out, err := r.user.files.LockedOut(r.Context(), former, now)
+		if err != nil {
+			return text + " Check whether colleagues still reach their shares: " + r.user.Explain(err)
+		}
+		lockedOut = append(lockedOut, out...)
+	}
+	if len(lockedOut) > 0 {
+		text += " The new folder is closed to " + r.user.entryNames(lockedOut) +
+			", who can no longer open what is shared with them. Share it again to let them in."
+	}
+	return text
 }
 
 // askIfExposed turns the refusal of a move that cannot be sealed into a question.

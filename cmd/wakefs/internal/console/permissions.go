@@ -20,7 +20,8 @@ const maxSuggestions = 200
 type permissionsData struct {
 	Path          string
 	Attr          fs.Attr
-	MayChange     bool
+	MayChange     bool // the mode, the owner and the group
+	MayShare      bool
 	Sticky        bool
 	Classes       []class
 	Grants        part[grant]
@@ -62,6 +63,11 @@ func permissionsPage(r *request) (reply, error) {
 	d := &permissionsData{Path: p, Attr: a, Sticky: a.Mode&fs.ModeSticky != 0}
 	changeable := p != "/" && !userfs.InPast(p) && (a.IsDir() || a.IsRegular())
 	d.MayChange = changeable && u.Writer() && u.files.Controls(&a)
+	if changeable && u.Writer() {
+		if d.MayShare, err = u.files.Decides(r.Context(), p); err != nil {
+			return nil, err
+		}
+	}
 	var grants []grant
 	for _, e := range list.Effective() {
 		switch {
@@ -87,7 +93,7 @@ func permissionsPage(r *request) (reply, error) {
 		d.Unsealed = listExposed(open)
 		d.Partly = !complete
 	}
-	if d.MayChange && u.key == nil {
+	if d.MayShare && u.key == nil {
 		all := u.directory()
 		for _, other := range all.Users[:min(len(all.Users), maxSuggestions)] {
 			d.Users = append(d.Users, other.Name)
@@ -111,7 +117,7 @@ func (d *permissionsData) describeGrants(r *request) error {
 		if colleague.Entry().Tag == acl.NamedGroup {
 			g.With = "group:" + g.With
 		}
-		if g.entry.Perm&userfs.PermRead == 0 || !d.MayChange {
+		if g.entry.Perm&userfs.PermRead == 0 || !d.MayShare {
 			continue
 		}
 		admitted, err := r.user.files.Admits(r.Context(), d.Path, colleague)
@@ -221,13 +227,16 @@ func chown(r *request) (reply, error) {
 
 func holdsScripts(p string) bool { return script.Within(p, fs.ScriptDir) }
 
-func leftOut(s userfs.Skipped) string {
-	if s.Count == 0 {
-		return ""
+func leftOut(s userfs.Skipped) (text string) {
+	list := func(e userfs.Exposed) string {
+		e.Paths = slices.Clip(e.Paths[:min(len(e.Paths), 5)])
+		return clip(400, strings.Join(listExposed(e), ", "))
 	}
-	list := clip(400, strings.Join(s.Paths, ", "))
-	if more := s.Count - len(s.Paths); more > 0 {
-		list += " and " + number(more) + " more"
+	if s.Linked.Count > 0 {
+		text += " Left as before, because of a hard link outside the folder: " + list(s.Linked) + "."
 	}
-	return " But access to " + list + " stays as it was. Only the owner or an administrator can change that."
+	if s.Closed.Count > 0 {
+		text += " Only the owner or an administrator can decide about " + list(s.Closed) + "."
+	}
+	return text
 }

@@ -63,11 +63,11 @@ func TestSealedFolders(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
 	newOffice(t).run(map[string]func(*office){
-		"share": shareOpensNothingBeside, "foreign": shareAsksAboutForeignFiles, "move": moveSeals,
+		"share": shareOpensNothingBeside, "foreign": shareSealsForeignFiles, "move": moveSeals,
 		"restore": restoreSeals, "membership": guestJoinsAndLeaves, "old passages": oldPassages,
 		"permissions": closingReachesNewFiles, "owner": newOwner, "new version": newVersionOfSharedFile,
 		"move home": movedFolderPassesOnItsOwner, "closed below": closedFolderInTeamFolder,
-		"a colleague's file": moveAsksAboutTeamFile, "restore for a team": restoreLeavesTeamItsAccess,
+		"a colleague's file": moveClosesTeamFile, "restore for a team": restoreLeavesTeamItsAccess,
 		"undo by a colleague": undoKeepsFormerOwner, "closing one's own": closedFolderPassesOnItsOwner,
 		"restore a version": versionKeepsPresentRights, "restore what was closed": restoreKeepsClosed,
 		"restore for a nested team": restoreKeepsOwnShares, "a viewer's upload": viewerReplacesNothing,
@@ -90,7 +90,7 @@ func shareOpensNothingBeside(o *office) {
 		o.write(adaID, fmt.Sprint("/a/n", i), "", 0o644)
 	}
 	o.ada.put("/a/way/to/plans/file", 204)
-	o.ada.acts("/grant/a/way/to/plans", "with=eve", "Shared with eve.</")
+	o.ada.acts("/grant/a/way/to/plans", "with=eve", "the owner: bob, eve, the group office. Who can change something: nobody.</")
 	for _, name := range []string{"/a/later", "/a/way/later", "/a/way/to/later"} {
 		o.ada.put(name, 204)
 		beside = append(beside, name)
@@ -102,26 +102,29 @@ func shareOpensNothingBeside(o *office) {
 	o.bob.reads(200, beside...)
 	o.ada.get("/permissions/a").want(o.t, 200, "<bdi>eve</bdi></strong>\n    <td>may only pass through")
 
-	o.ada.acts("/revoke/a/way/to/plans", "with=eve&confirmed=yes", "No longer shared with eve.</")
+	o.ada.acts("/revoke/a/way/to/plans", "with=eve&confirmed=yes", "the owner: bob, the group office. Who can change something: nobody.</")
 	if page := o.ada.get("/permissions/a"); strings.Contains(page.text, "pass through") {
 		o.t.Error("the passage has outlasted its share")
 	}
 }
 
-func shareAsksAboutForeignFiles(o *office) {
+func shareSealsForeignFiles(o *office) {
 	o.folderOf(adaID, "/b", 0o700)
 	o.write(0, "/b/roots", "", 0o644)
+	o.write(0, "/b/linked", "", 0o644)
+	o.link("/b/linked", "/b-linked")
 	o.ada.put("/b/plans/file", 204)
-	o.ada.post("/grant/b/plans", "with=eve").want(o.t, 200, "/b/roots")
-	o.eve.reads(403, "/b/roots", "/b/plans/file")
+	o.ada.post("/grant/b/plans", "with=eve").want(o.t, 200, "/b/linked").lacks(o.t, "/b/roots")
+	o.eve.reads(403, "/b/roots", "/b/linked", "/b/plans/file")
 	o.ada.acts("/grant/b/plans", "with=eve&confirmed=yes", "Shared")
+	o.eve.reads(403, "/b/roots")
+
+	o.chmod("/b/roots", 0o644)
 	o.ada.get("/permissions/b").want(o.t, 200, "<bdi>/b/roots</bdi>")
-	o.admin.acts("/permissions/b", "bits=700", "are saved")
+	o.ada.acts("/permissions/b", "bits=700", "are saved")
 	o.eve.reads(403, "/b/roots")
 	o.ada.reads(200, "/b/roots")
-	if page := o.ada.get("/permissions/b"); strings.Contains(page.text, "/b/roots") {
-		o.t.Error("the page still lists a file that is sealed")
-	}
+	o.ada.get("/permissions/b").want(o.t, 200, "<bdi>/b/linked</bdi>").lacks(o.t, "/b/roots")
 }
 
 func moveSeals(o *office) {
@@ -176,14 +179,16 @@ func closedFolderInTeamFolder(o *office) {
 	}
 }
 
-func moveAsksAboutTeamFile(o *office) {
+func moveClosesTeamFile(o *office) {
 	o.admin.acts("/mkdir/", "name=desk&with=office", "closed to all but")
 	o.admin.acts("/grant/desk", "with=eve&may=view", "Shared")
 	o.folderOf(adaID, "/hers", 0o700)
 	o.ada.put("/hers/lunch/menu", 204)
 	o.ada.acts("/grant/hers/lunch", "with=eve", "Shared")
 	o.bob.put("/desk/his", 204)
-	o.ada.post("/move/desk/his", "to=/hers&reshare=on").want(o.t, 200, "Move anyway")
+	o.ada.acts("/move/desk/his", "to=/hers&reshare=on", "Moved")
+	o.eve.reads(403, "/hers/his")
+	o.bob.get("/trash/desk").want(o.t, 200, "<bdi>his<")
 }
 
 func restoreLeavesTeamItsAccess(o *office) {

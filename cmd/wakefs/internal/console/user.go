@@ -35,6 +35,7 @@ func (r *request) sessionUser(session sessions.Session, key *accesskey.Key) *use
 	u := &user{names: s.newNames(r.Context()), key: key, session: session}
 	u.files = &userfs.FS{Files: s.files, Clock: s.o.Clock, WithTimeout: s.withMetaTimeout}
 	u.files.Accounts = sync.OnceValue(u.creds)
+	u.files.IsHome = u.isHome
 	if key == nil {
 		u.files.Owner = s.o.Owner
 	} else {

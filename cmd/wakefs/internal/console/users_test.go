@@ -83,7 +83,7 @@ func colleagues(w *world, ada, bob *visitor) {
 	ada.acts("/grant"+plans, "with=bob&may=change", "may view and change")
 	bob.put(plans+"/his/c", 204)
 	ada.reads(200, plans+"/his/c")
-	ada.acts("/grant"+plans, "with=bob&may=change", "access to "+plans+"/his, "+plans+"/his/c stays")
+	ada.acts("/grant"+plans, "with=bob&may=change", "Who can change something: bob.</")
 	bob.post("/grant"+plans, "with=4242").want(w.t, 403, "")
 	bob.post("/grant"+plans+"/his", "with=4242").want(w.t, 403, "may not enter")
 
@@ -101,8 +101,8 @@ func colleagues(w *world, ada, bob *visitor) {
 
 	// The passage stays for as long as something lies behind it.
 	ada.acts("/grant/home/ada/diary", "with=bob", "Shared")
-	bob.acts("/revoke"+plans+"/his", "with=ada&confirmed=yes", "No longer")
-	ada.acts("/revoke"+plans, "with=bob&confirmed=yes", "No longer shared with bob.</")
+	bob.post("/revoke"+plans+"/his", "with=ada&confirmed=yes").want(w.t, 403, "keeps access")
+	ada.acts("/revoke"+plans, "with=bob&confirmed=yes", "the owner: nobody. Who can change something: nobody.</")
 	bob.reads(403, plans+"/old/a", plans+"/his/c")
 	bob.reads(200, "/home/ada/diary")
 	ada.acts("/revoke/home/ada/diary", "with=bob", "No longer")
@@ -159,11 +159,11 @@ func passages(w *world, ada, bob *visitor) {
 	w.admin.acts("/chown/home/ada/many", "owner=ada&group=ada&below=on", "are saved.</")
 	ada.acts("/permissions/home/ada/diary", "bits=600&bits=4", "are saved")
 	bob.reads(403, "/home/ada/diary", "/home/ada/many/99")
-	ada.acts("/grant/home/ada/many", "with=lab", "Shared with the group lab.</")
+	ada.acts("/grant/home/ada/many", "with=lab", "the owner: bob, the group lab. Who can change something: nobody.</")
 	bob.reads(200, "/home/ada/many/99")
 	bob.reads(403, "/home/ada/diary")
 	ada.acts("/permissions/home/ada/diary", "bits=600&bits=4", "are saved")
-	ada.acts("/revoke/home/ada/diary", "with=bob", "still give access")
+	ada.acts("/revoke/home/ada/diary", "with=bob", "apart from the owner: bob, the group lab.")
 	w.admin.acts("/users/bob", "role=user&home=/home/bob", "Saved")
 	bob.reads(403, "/home/ada/many/99")
 }

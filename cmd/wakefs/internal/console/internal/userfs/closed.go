@@ -43,7 +43,7 @@ func (u *FS) ClosedBelow(ctx context.Context, p string, c Colleague) (closed Exp
 			return unlessOutOfReach(err)
 		}
 		excludes := func(cred fs.Cred) bool { return !list.Permits(&e.Attr, &cred, PermRead) }
-		if u.Controls(&e.Attr) && excludes(c.cred) && slices.ContainsFunc(readers, excludes) {
+		if u.decidesWithin(e.Path, &guarded{e.Attr, list}) && excludes(c.cred) && slices.ContainsFunc(readers, excludes) {
 			closed.add(e.Path)
 			return nil
 		}

@@ -12,21 +12,13 @@ import (
 	"github.com/wakefs/wakefs/fs/glob"
 )
 
-// Rename moves a file or folder to a path that is free. It seals as Move does.
-func (u *FS) Rename(ctx context.Context, from, to string, anyway bool) error {
-	return u.move(ctx, []string{from}, anyway, func(string) string { return to })
-}
-
-// Move moves files and folders into a folder in which their names are free: all of them, or none.
-// If that folder is sealed, so are they. If the user may not seal one, the error is an
-// *ExposedError, unless anyway is set.
-func (u *FS) Move(ctx context.Context, paths []string, dir string, anyway bool) error {
-	return u.move(ctx, paths, anyway, func(p string) string { return path.Join(dir, path.Base(p)) })
-}
-
-func (u *FS) move(ctx context.Context, paths []string, anyway bool, target func(string) string) error {
-	return u.change(ctx, func(o *op) error {
-		m := &mover{op: o, folders: map[string]moveFolder{}}
+// Move moves files and folders to the free paths that target returns: all of them, or none. If a
+// new folder is sealed, so are they. If the user may not seal one, the error is an *ExposedError,
+// unless anyway is set. It reports whether it has copied and deleted some; see takeout.go.
+func (u *FS) Move(ctx context.Context, paths []string, anyway bool, target func(string) string) (copied bool, err error) {
+	var m *mover
+	err = u.change(ctx, func(o *op) error {
+		m = &mover{op: o, folders: map[string]moveFolder{}}
 		for _, p := range paths {
 			if err := m.move(p, target(p)); err != nil {
 				return err
@@ -37,6 +29,10 @@ func (u *FS) move(ctx context.Context, paths []string, anyway bool, target func(
 		}
 		return nil
 	})
+	if err != nil || len(m.originals) == 0 {
+		return false, err
+	}
+	return true, u.removeOriginals(context.WithoutCancel(ctx), m.originals)
 }
 
 // A mover is one attempt of a move.
@@ -44,10 +40,13 @@ type mover struct {
 	*op
 	folders map[string]moveFolder // that it has resolved
 	exposed Exposed
+	// originals are to be deleted after the commit, each folder after its entries.
+	originals []original
 }
 
 type moveFolder struct {
 	ino    fs.Ino
+	domain domain
 	seal   *acl.Seal // nil if it has none
 	guests []fs.Cred // who have a passage through it, if it has a seal
 }
@@ -70,6 +69,9 @@ func (m *mover) folderOf(p string) (moveFolder, error) {
 		return moveFolder{}, at(dir, err)
 	}
 	folder := moveFolder{ino: a.Ino, seal: seal}
+	if folder.domain, err = m.domainOf(dir); err != nil {
+		return moveFolder{}, err
+	}
 	if seal != nil {
 		for _, passage := range seal.Passages() {
 			folder.guests = append(folder.guests, m.Colleague(passage).cred)
@@ -99,6 +101,13 @@ func (m *mover) move(from, to string) error {
 	if a.IsDir() && strings.HasPrefix(to, from+"/") {
 		return fs.Errorf("move", fs.KindInvalid, from, "a folder cannot be moved into itself")
 	}
+	takesOut, err := m.takesOut(Entry{from, a}, &source, &target)
+	if err != nil {
+		return err
+	}
+	if takesOut {
+		return m.moveByCopy(Entry{from, a}, &source, &target, to)
+	}
 	enters := target.seal != nil && target.ino != source.ino
 	if enters { // before the rename does, which knows the groups of no user
 		if _, err := m.sealEntry(target.seal, &a); err != nil {
@@ -120,6 +129,21 @@ func (m *mover) move(from, to string) error {
 	exposed, err := m.staysOpenIn(&target, &a)
 	if exposed {
 		m.exposed.add(from)
+	}
+	return at(to, err)
+}
+
+func (m *mover) moveByCopy(e Entry, source, target *moveFolder, to string) error {
+	if err := m.takeOut(e, source, target, to); err != nil || target.seal == nil {
+		return err
+	}
+	a, err := m.spec.Lookup(m.ctx, target.ino, path.Base(to))
+	if err != nil {
+		return at(to, err)
+	}
+	exposed, err := m.sealEntry(target.seal, &a)
+	if exposed {
+		m.exposed.add(e.Path)
 	}
 	return at(to, err)
 }

@@ -22,12 +22,8 @@ type Passage struct {
 
 // PassageTo returns what Share would open, or the error for which it would fail.
 func (u *FS) PassageTo(ctx context.Context, p string, c Colleague) (Passage, error) {
-	err := u.view(ctx, func(o *op) error {
-		_, err := o.controlled(p)
-		return err
-	})
-	if err != nil {
-		return Passage{}, at(p, err)
+	if err := u.checkDecides(ctx, p); err != nil {
+		return Passage{}, err
 	}
 	return u.PassageAbove(ctx, p, c)
 }
@@ -47,7 +43,7 @@ func (u *FS) PassageAbove(ctx context.Context, p string, c Colleague) (way Passa
 			return way, err
 		}
 		reaches = reaches && list.Permits(&a, &c.cred, PermSearch)
-		if above != nil && u.maySeal(&a) {
+		if above != nil && isSealable(&a) {
 			list = above.Entry(&a, list)
 			a.Mode = a.Mode&^fs.ModePerm | list.Mode()
 		}
@@ -55,7 +51,11 @@ func (u *FS) PassageAbove(ctx context.Context, p string, c Colleague) (way Passa
 		if !c.needsPassage(&a, list) {
 			continue
 		}
-		if !u.Controls(&a) || dir == "/" {
+		decides, err := u.Decides(ctx, dir)
+		if err != nil {
+			return way, err
+		}
+		if !decides {
 			if list.Permits(&a, &c.cred, PermSearch) {
 				continue
 			}
@@ -110,7 +110,7 @@ func (u *FS) staysOpen(ctx context.Context, a *fs.Attr, seal *acl.Seal, guest Co
 	if err != nil {
 		return false, err
 	}
-	if u.maySeal(a) {
+	if isSealable(a) {
 		list = seal.Entry(a, list)
 	}
 	if enters {
@@ -130,7 +130,7 @@ func (u *FS) openPassage(ctx context.Context, way Passage, c Colleague) error {
 			return err
 		}
 		var changed bool
-		_, err = u.editOne(ctx, dir, func(o *op, a *fs.Attr) error {
+		_, err = u.editDecided(ctx, dir, func(o *op, a *fs.Attr) error {
 			changed = a.Version != sealed.Version
 			return editACL(c.withPassage)(o, a)
 		})
@@ -151,11 +151,11 @@ func (u *FS) openPassage(ctx context.Context, way Passage, c Colleague) error {
 // closePassage removes a colleague's passage from a folder, if it leads to nothing.
 func (u *FS) closePassage(ctx context.Context, dir string, c Colleague) error {
 	a, list, err := u.Permissions(ctx, dir)
-	if err != nil {
+	if err != nil || !slices.ContainsFunc(list, c.isPassage) {
 		return err
 	}
-	if !u.Controls(&a) || !slices.ContainsFunc(list, c.isPassage) {
-		return nil
+	if decides, err := u.Decides(ctx, dir); !decides {
+		return err
 	}
 	others, complete, err := u.sharedBehind(ctx, Entry{dir, a}, c)
 	if err != nil {
@@ -164,6 +164,6 @@ func (u *FS) closePassage(ctx context.Context, dir string, c Colleague) error {
 	if len(others) > 0 || !complete {
 		return nil
 	}
-	_, err = u.editOne(ctx, dir, editACL(c.withoutOwnPassage))
+	_, err = u.editDecided(ctx, dir, editACL(c.withoutOwnPassage))
 	return err
 }

@@ -3,7 +3,6 @@ package userfs
 import (
 	"context"
 	"errors"
-	"path"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
@@ -75,15 +74,20 @@ var errSpecial = errors.New("it is neither a file nor a folder; use a mount")
 // controlled resolves a file or folder whose permissions the user may change.
 func (o *op) controlled(p string) (fs.Attr, error) {
 	a, err := o.resolve(p)
-	switch {
-	case err != nil:
+	if err != nil {
 		return a, err
-	case !a.IsDir() && !a.IsRegular():
-		return a, fs.E("", fs.KindInvalid, p, errSpecial)
-	case !o.Controls(&a):
-		return a, fs.Errorf("", fs.KindPermission, p, "ask its owner or an administrator")
 	}
-	return a, o.writable(p, a.IsDir())
+	return a, o.checkEditable(p, &a, o.Controls(&a))
+}
+
+func (o *op) checkEditable(p string, a *fs.Attr, isAllowed bool) error {
+	switch {
+	case !a.IsDir() && !a.IsRegular():
+		return fs.E("", fs.KindInvalid, p, errSpecial)
+	case !isAllowed:
+		return fs.Errorf("", fs.KindPermission, p, "ask its owner or an administrator")
+	}
+	return o.writable(p, a.IsDir())
 }
 
 func (u *FS) editOne(ctx context.Context, p string, edit inodeEdit) (a fs.Attr, err error) {
@@ -94,109 +98,6 @@ func (u *FS) editOne(ctx context.Context, p string, edit inodeEdit) (a fs.Attr, 
 		return edit(o, &a)
 	})
 	return a, at(p, err)
-}
-
-// Skipped is what an edit has left as it is, because the user may not change it.
-type Skipped struct {
-	Count int
-	Paths []string // the first few
-}
-
-// Add adds paths.
-func (s *Skipped) Add(paths ...string) {
-	const named = 3
-	s.Count += len(paths)
-	s.Paths = append(s.Paths, paths[:min(len(paths), named-len(s.Paths))]...)
-}
-
-// editBatch is the number of entries that one Tx edits.
-const editBatch = 128
-
-// editTree edits a path and the files and folders below it. It leaves out those that the user may
-// not change or list.
-func (u *FS) editTree(ctx context.Context, p string, edit inodeEdit) (skipped Skipped, err error) {
-	a, err := u.editOne(ctx, p, edit)
-	if err != nil || !a.IsDir() {
-		return skipped, err
-	}
-	if err := u.editBelow(ctx, p, edit, &skipped); err != nil {
-		return skipped, fs.Errorf("", fs.KindOf(err), p, "only a part is changed, so try again: %v", err)
-	}
-	return skipped, nil
-}
-
-func (u *FS) editBelow(ctx context.Context, dir string, edit inodeEdit, skipped *Skipped) error {
-	for after := ""; ; {
-		page, more, err := u.editPage(ctx, dir, after, edit, skipped)
-		switch {
-		case fs.KindOf(err) == fs.KindAccess:
-			skipped.Add(dir + "/…")
-			return nil
-		case fs.KindOf(err) == fs.KindNotFound: // it has just been deleted
-			return nil
-		case err != nil:
-			return err
-		}
-		for _, e := range page {
-			after = e.Name
-			if !e.Attr.IsDir() {
-				continue
-			}
-			if err := u.editBelow(ctx, path.Join(dir, e.Name), edit, skipped); err != nil {
-				return err
-			}
-		}
-		if !more {
-			return nil
-		}
-	}
-}
-
-// editPage edits the next entries of a folder in one Tx, and returns them.
-func (u *FS) editPage(
-	ctx context.Context, dir, after string, edit inodeEdit, skipped *Skipped,
-) (page []fs.Dirent, more bool, err error) {
-	page, more, err = u.List(ctx, dir, after, editBatch)
-	if err != nil || len(page) == 0 {
-		return nil, false, err
-	}
-	var left []string
-	err = u.change(ctx, func(o *op) (err error) {
-		left, err = o.editEntries(dir, page, edit)
-		return err
-	})
-	if err != nil {
-		return nil, false, err
-	}
-	skipped.Add(left...)
-	return page, more, nil
-}
-
-func (o *op) editEntries(dir string, page []fs.Dirent, edit inodeEdit) (skipped []string, err error) {
-	parent, err := o.resolve(dir)
-	if err != nil {
-		return skipped, err
-	}
-	for _, e := range page {
-		err := o.editEntry(parent.Ino, e.Name, edit)
-		if kind := fs.KindOf(err); kind == fs.KindPermission {
-			skipped = append(skipped, path.Join(dir, e.Name))
-		} else if err != nil && kind != fs.KindNotFound {
-			return skipped, err
-		}
-	}
-	return skipped, nil
-}
-
-func (o *op) editEntry(dir fs.Ino, name string, edit inodeEdit) error {
-	a, err := o.spec.Lookup(o.ctx, dir, name)
-	if err != nil {
-		return err
-	}
-	if !a.IsDir() && !a.IsRegular() {
-		return nil
-	}
-	return edit(o, &a)
 }
 
 // SetPermissions sets what the owner, the group and other users may do. Unlike with chmod, the
@@ -264,7 +165,7 @@ func (o *op) setSticky(a *fs.Attr, sticky bool) error {
 	return err
 }
 
-// Chown sets the group, and the owner unless that is nil. If below is set, it is like editTree. The
+// Chown sets the group, and the owner unless that is nil. If below is set, it edits the tree. The
 // new owner takes the place of p's old owner in the ACLs.
 func (u *FS) Chown(ctx context.Context, p string, uid *uint32, gid uint32, below bool) (Skipped, error) {
 	top, err := u.Stat(ctx, p)
@@ -285,11 +186,14 @@ func (u *FS) Chown(ctx context.Context, p string, uid *uint32, gid uint32, below
 		}
 		return o.replaceOwner(a, top.UID, *uid)
 	}
-	if below {
-		return u.editTree(ctx, p, edit)
+	if !below {
+		_, err = u.editOne(ctx, p, edit)
+		return Skipped{}, err
 	}
-	_, err = u.editOne(ctx, p, edit)
-	return Skipped{}, err
+	t := &treeEdit{FS: u, change: u.editOne, skipped: new(Skipped)}
+	t.edit = func(o *op, e *treeEntry) error { return edit(o, &e.Attr) }
+	err = t.run(ctx, p)
+	return *t.skipped, err
 }
 
 // replaceOwner removes the entries that a former owner has got from default ACLs, and gives the new

@@ -82,12 +82,9 @@ func (u *FS) readLists(ctx context.Context, all []guarded) error {
 }
 
 func (u *FS) reachOf(entry *guarded, folders []guarded) Reach {
-	passes := func(cred fs.Cred) bool {
-		return !slices.ContainsFunc(folders, func(dir guarded) bool { return !dir.permits(&cred, PermSearch) })
-	}
 	uses := func(cred fs.Cred) bool {
 		hasAccess := entry.permits(&cred, PermRead) || entry.permits(&cred, PermWrite)
-		return hasAccess && passes(cred)
+		return hasAccess && passes(&cred, folders)
 	}
 	if uses(fs.Cred{UID: nobody, GID: nobody}) {
 		return Open
@@ -97,7 +94,7 @@ func (u *FS) reachOf(entry *guarded, folders []guarded) Reach {
 	if !known {
 		owner = fs.Cred{UID: entry.attr.UID, GID: entry.attr.GID}
 	}
-	isGift := owner.UID == 0 || !passes(owner)
+	isGift := owner.UID == 0 || !passes(&owner, folders)
 	isColleague := func(cred fs.Cred) bool {
 		if cred.UID == 0 || cred.UID == owner.UID || !uses(cred) {
 			return false

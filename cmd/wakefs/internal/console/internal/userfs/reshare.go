@@ -85,21 +85,19 @@ func (o *op) colleaguesOf(dir string) ([]acl.Entry, error) {
 	return slices.DeleteFunc(entries, func(e acl.Entry) bool { return !e.Named() || e.Perm&PermRead == 0 }), nil
 }
 
-// withdraw is revoke, and also leaves a team that owns the inode no more than everybody has.
-func (o *op) withdraw(a *fs.Attr, e acl.Entry) error {
-	if err := o.revoke(a, e); err != nil || e.Tag != acl.NamedGroup || e.ID != a.GID {
-		return err
+// closeToOwningGroup leaves the group of an entry no more than everybody has, if it owns the inode.
+func (o *op) closeToOwningGroup(a *fs.Attr, e acl.Entry) error {
+	if e.Tag != acl.NamedGroup || e.ID != a.GID {
+		return nil
 	}
-	return editACL(func(list acl.List) acl.List {
-		return list.With(acl.Entry{Tag: acl.OwningGroup, Perm: list.OwningGroupPerm() & uint16(list.Mode())})
-	})(o, a)
+	return editACL(withoutGroupFavor)(o, a)
 }
 
 // Reshared is the outcome of Reshare.
 type Reshared struct {
 	Skipped
 	// Irreversible is set if something was closed to a colleague of the old folder. The opposite move
-	// would open it.
+	// would open it. It is also set if something has got another owner.
 	Irreversible bool
 }
 
@@ -109,11 +107,14 @@ func (u *FS) Reshare(ctx context.Context, p string, r Resharing, outcome *Reshar
 	for _, e := range r.regain {
 		former = append(former, u.Colleague(e).cred)
 	}
-	var gainers []Colleague
-	for _, e := range r.Gain {
-		gainers = append(gainers, u.Colleague(e))
+	s := new(sharing)
+	for _, e := range r.Lose {
+		s.changes = append(s.changes, shareChange{u.Colleague(e), 0})
 	}
-	edit := func(o *op, a *fs.Attr) error {
+	for _, e := range r.Gain {
+		s.changes = append(s.changes, shareChange{u.Colleague(e), e.Perm})
+	}
+	s.also = func(o *op, a *fs.Attr) error {
 		list, err := accessList(o.ctx, o.spec, a)
 		if err != nil {
 			return err
@@ -123,12 +124,7 @@ func (u *FS) Reshare(ctx context.Context, p string, r Resharing, outcome *Reshar
 			outcome.Irreversible = true
 		}
 		for _, e := range r.Lose {
-			if err := o.withdraw(a, e); err != nil {
-				return err
-			}
-		}
-		for i, e := range r.Gain {
-			if err := o.grant(a, gainers[i], e.Perm); err != nil {
+			if err := o.closeToOwningGroup(a, e); err != nil {
 				return err
 			}
 		}
@@ -137,16 +133,29 @@ func (u *FS) Reshare(ctx context.Context, p string, r Resharing, outcome *Reshar
 		}
 		return o.shareNewEntries(a, acl.Entry{Tag: acl.NamedUser, ID: o.Cred.UID, Perm: permAll})
 	}
-	a, err := u.editOne(ctx, p, edit)
-	if fs.KindOf(err) == fs.KindPermission {
-		outcome.Add(p)
-	} else if err != nil && !errors.Is(err, errSpecial) {
+	var err error
+	if s.takesTop, err = u.isShutOutOfFolder(ctx, p); err != nil {
 		return err
 	}
-	if !a.IsDir() {
-		return nil
+
+	err = u.shareTree(ctx, p, s, &outcome.Skipped)
+	outcome.Irreversible = outcome.Irreversible || s.hasGiven
+	if fs.KindOf(err) == fs.KindPermission {
+		outcome.Closed.add(p)
+	} else if !errors.Is(err, errSpecial) {
+		return err
 	}
-	return u.editBelow(ctx, p, edit, &outcome.Skipped)
+	return nil
+}
+
+// isShutOutOfFolder reports whether the owner of a path may not change the folder that has it.
+func (u *FS) isShutOutOfFolder(ctx context.Context, p string) (bool, error) {
+	way, err := u.guardsTo(ctx, p)
+	if err != nil {
+		return false, err
+	}
+	owner := u.Colleague(acl.Entry{Tag: acl.NamedUser, ID: way[len(way)-1].attr.UID})
+	return !way[len(way)-2].permits(&owner.cred, PermWrite|PermSearch), nil
 }
 
 // Inherited returns the default ACL of a folder, or nil.

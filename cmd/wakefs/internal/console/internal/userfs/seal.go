@@ -35,12 +35,12 @@ func (e *ExposedError) Error() string {
 	return fmt.Sprintf("guests of the folder could open %s; ask its owner to move it", e.Paths[0])
 }
 
-// maySeal reports whether the user can seal an entry. A file with several names is left alone,
+// isSealable reports whether a seal can close an entry. A file with several names is left alone,
 // because a seal would also close it in its other folders.
-func (u *FS) maySeal(a *fs.Attr) bool {
+func isSealable(a *fs.Attr) bool {
 	isPlainFile := a.IsRegular() && a.Nlink <= 1
 	hasOneName := a.IsDir() || isPlainFile
-	return hasOneName && u.Controls(a) && a.Flags&protectedFlags == 0
+	return hasOneName && a.Flags&protectedFlags == 0
 }
 
 // sealOf returns the seal of a folder, or nil if that has no passage or is open to all.
@@ -56,8 +56,13 @@ func (o *op) sealOf(dir *fs.Attr) (*acl.Seal, error) {
 	return seal, nil
 }
 
-// sealEntry seals one entry of a folder. It reports whether the entry stays open to everybody.
+// sealEntry seals one entry of a folder, if it is the user's. It reports whether the entry stays
+// open to everybody.
 func (o *op) sealEntry(seal *acl.Seal, a *fs.Attr) (exposed bool, err error) {
+	return o.sealIf(o.Controls(a), seal, a)
+}
+
+func (o *op) sealIf(isAllowed bool, seal *acl.Seal, a *fs.Attr) (exposed bool, err error) {
 	if a.Mode&fs.ModeType == fs.ModeSymlink || a.Mode&0o077 == 0 {
 		return false, nil
 	}
@@ -69,7 +74,7 @@ func (o *op) sealEntry(seal *acl.Seal, a *fs.Attr) (exposed bool, err error) {
 	if slices.Equal(sealed, list) {
 		return false, nil
 	}
-	if !o.maySeal(a) {
+	if !isAllowed || !isSealable(a) {
 		return true, nil
 	}
 	return false, o.setACL(a, acl.Access, sealed)
@@ -116,11 +121,11 @@ func (o *op) sealRestored(restored fs.Ino, p string) error {
 	return o.sealDefault(own, &a)
 }
 
-// seal seals a folder's default ACL and then its entries, as far as the user may. It returns the
+// seal seals a folder's default ACL and then its entries, whoever owns them. It returns the
 // folder as it was in between.
 func (u *FS) seal(ctx context.Context, p string) (fs.Attr, error) {
 	var seal *acl.Seal
-	_, err := u.editOne(ctx, p, func(o *op, dir *fs.Attr) error {
+	_, err := u.editDecided(ctx, p, func(o *op, dir *fs.Attr) error {
 		gate, err := accessList(o.ctx, o.spec, dir)
 		if err != nil {
 			return err
@@ -160,12 +165,11 @@ func (u *FS) sealPage(ctx context.Context, dir string, page []fs.Dirent, seal *a
 	if err != nil {
 		return err
 	}
-	err = u.change(ctx, func(o *op) error {
-		_, err := o.editEntries(dir, page, func(o *op, a *fs.Attr) error {
-			_, err := o.sealEntry(seal, a)
+	_, err = u.editDecided(ctx, dir, func(o *op, parent *fs.Attr) error {
+		return o.eachOf(parent.Ino, page, func(_ string, a *fs.Attr) error {
+			_, err := o.sealIf(true, seal, a)
 			return err
 		})
-		return err
 	})
 	if err != nil {
 		return at(dir, err)
@@ -190,7 +194,7 @@ func (u *FS) sharesBehindOpenFolders(
 	ctx context.Context, dir string, page []fs.Dirent, passages []acl.Entry,
 ) (shares []share, err error) {
 	for _, e := range page {
-		if !e.Attr.IsDir() || e.Attr.Mode&PermSearch == 0 || !u.maySeal(&e.Attr) {
+		if !e.Attr.IsDir() || e.Attr.Mode&PermSearch == 0 || !isSealable(&e.Attr) {
 			continue
 		}
 		for _, passage := range passages {

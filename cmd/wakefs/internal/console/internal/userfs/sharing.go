@@ -28,8 +28,8 @@ func (u *FS) Share(ctx context.Context, p string, c Colleague, write bool, way P
 	if write {
 		perm |= PermWrite
 	}
-	skipped, err := u.editTree(ctx, p, func(o *op, a *fs.Attr) error { return o.grant(a, c, perm) })
-	if err != nil {
+	var skipped Skipped
+	if err := u.shareTree(ctx, p, &sharing{changes: []shareChange{{c, perm}}}, &skipped); err != nil {
 		return skipped, err
 	}
 	return skipped, u.openPassage(ctx, way, c)
@@ -110,17 +110,24 @@ func withOwner(inherited acl.List, uid uint32) acl.List {
 
 // Unshare removes a colleague's entries from a path and all below it, and the passages that then
 // lead to nothing.
-func (u *FS) Unshare(ctx context.Context, p string, c Colleague) (Skipped, error) {
-	skipped, err := u.editTree(ctx, p, func(o *op, a *fs.Attr) error {
-		if err := o.revoke(a, c.entry); err != nil {
-			return err
+func (u *FS) Unshare(ctx context.Context, p string, c Colleague) (skipped Skipped, err error) {
+	if err := u.checkNotAbove(ctx, p, c); err != nil {
+		return skipped, err
+	}
+	s := &sharing{changes: []shareChange{{c, 0}}}
+	s.also = func(o *op, a *fs.Attr) error {
+		// An upload has the primary group of its sender. The page shows only the group of the top.
+		if a.GID != s.top.before.attr.GID && a.Ino != s.top.Attr.Ino {
+			if err := o.closeToOwningGroup(a, c.entry); err != nil {
+				return err
+			}
 		}
 		if !a.IsDir() {
 			return nil
 		}
 		return editACL(c.withoutOwnPassage)(o, a)
-	})
-	if err != nil {
+	}
+	if err := u.shareTree(ctx, p, s, &skipped); err != nil {
 		return skipped, err
 	}
 	for dir := path.Dir(p); dir != "/"; dir = path.Dir(dir) {

@@ -1,6 +1,7 @@
 package userfs
 
 import (
+	"path"
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
@@ -17,6 +18,11 @@ func (a *album) addToken(p string) {
 
 func (a *album) propose(ops ...fs.Op) {
 	_, err := a.Files.Meta().Propose(a.t.Context(), &fs.Tx{Time: a.Clock(), Ops: ops}, fs.Committed)
+	a.must(err)
+}
+
+func (a *album) move(from, to string) {
+	_, err := a.Move(a.t.Context(), []string{from}, false, func(string) string { return to })
 	a.must(err)
 }
 
@@ -62,7 +68,7 @@ func TestCopyOfAMovedFolderTakesNoToken(t *testing.T) {
 	a := newAlbum(t, "/lab/scan")
 	a.addToken("/lab")
 	a.propose(&fs.Snapshot{Name: "s"})
-	a.must(a.Rename(ctx, "/lab", "/moved", false))
+	a.move("/lab", "/moved")
 
 	a.must(a.Restore(ctx, Past+"/s/lab/scan", "/lab/scan", false))
 	if got := a.tokenFolder(); got != "/moved" {
@@ -78,7 +84,7 @@ func TestTokenSurvivesAMoveToAnotherQuota(t *testing.T) {
 		a.must(err)
 		a.propose(&fs.SetQuota{Dir: limited.Ino, MaxFiles: 100})
 
-		a.must(a.Move(t.Context(), []string{moved}, "/limited", false))
+		a.move(moved, "/limited/"+path.Base(moved))
 		if got := a.tokenFolder(); got != want || !a.has(want+"/run/scan") {
 			t.Errorf("after the move of %s, the token is for %q", moved, got)
 		}

@@ -3,7 +3,8 @@
 // Each operation runs in a speculation with the user's identity, so the metadata service checks
 // permissions as it does for a function, also in the past. A change is one Tx, and starts over if
 // what it has read has changed. On top of that, an access key's grant limits the folders in /.
-// Symbolic links are never followed, because one could lead out of the grant.
+// Symbolic links are never followed, because one could lead out of the grant. The one exception to
+// the user's identity is a change of shares, which authority.go checks instead.
 //
 // Paths must be absolute and clean.
 //
@@ -55,6 +56,8 @@ type FS struct {
 	Grants func(name string) bool
 	// Accounts returns the users whose groups are known. It may be nil.
 	Accounts func() []fs.Cred
+	// IsHome reports whether a path is a user's home, which no share takes from her. It may be nil.
+	IsHome func(p string) bool
 	// Undoing keeps restored files open to their former owners; see keepFormerOwner.
 	Undoing bool
 

@@ -1,0 +1,196 @@
+package console_test
+
+import (
+	"fmt"
+	"path"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// TestOwnerDecides has the cases of sharing that need a mount's tools, or that the model of teams
+// does not make.
+func TestOwnerDecides(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	newOffice(t).run(map[string]func(*office){
+		"hard links": shareLeavesLinkedFiles, "private file": ownerOpensNothingPrivate, "script": scriptKeepsItsOwner,
+		"nested share": colleagueKeepsWhatHeMayChange, "one file": ownerSharesColleaguesFile,
+		"homes": homesStayWithTheirUsers, "former member": formerMemberLosesHisFiles,
+		"take out": takenOutFilesAreInTrash, "no account": strangerLosesHisFiles,
+	})
+}
+
+func (w *world) link(from, to string) {
+	w.t.Helper()
+	file, err := w.stat(from)
+	check(w.t, err)
+	dir, err := w.stat(path.Dir(to))
+	check(w.t, err)
+	_, err = w.files.Link(w.t.Context(), cred(0), file.Ino, dir.Ino, path.Base(to))
+	check(w.t, err)
+	check(w.t, w.files.Meta().Sync(w.t.Context()))
+}
+
+func (o *office) wantOwnerOfAll(uid uint32, names ...string) {
+	o.t.Helper()
+	for _, name := range names {
+		if a, err := o.stat(name); err != nil || a.UID != uid {
+			o.t.Errorf("%s belongs to %d, want %d: %v", name, a.UID, uid, err)
+		}
+	}
+}
+
+// adaShares makes a closed folder of ada, which a colleague may change.
+func (o *office) adaShares(dir, with string) {
+	o.t.Helper()
+	o.folderOf(adaID, dir, 0o700)
+	o.ada.acts("/grant"+dir, "may=change&with="+with, "Shared")
+}
+
+func shareLeavesLinkedFiles(o *office) {
+	o.adaShares("/links", "bob")
+	o.bob.put("/links/inside", 204)
+	o.bob.put("/links/dir/other", 204)
+	o.bob.put("/home/bob/outside", 204)
+	o.link("/links/inside", "/links/dir/second")
+	o.link("/home/bob/outside", "/links/outside")
+	before, err := o.stat("/links/outside")
+	check(o.t, err)
+
+	o.ada.acts("/grant/links", "with=eve&confirmed=yes", "hard link outside the folder: /links/outside.")
+	o.ada.acts("/revoke/links", "with=bob&confirmed=yes", "hard link outside the folder: /links/outside.")
+	o.ada.post("/grant/links/outside", "with=eve").want(o.t, 403, "")
+	o.eve.reads(200, "/links/inside")
+	o.wantOwnerOfAll(adaID, "/links/inside", "/links/dir")
+	if after, err := o.stat("/links/outside"); err != nil || after.Version != before.Version {
+		o.t.Errorf("the file was %+v, and is %+v: %v", before, after, err)
+	}
+}
+
+func ownerOpensNothingPrivate(o *office) {
+	o.adaShares("/secrets", "bob")
+	o.bob.put("/secrets/diary", 204)
+	o.chmod("/secrets/diary", 0o600)
+	o.bob.acts("/mkdir/secrets", "name=closed&with=bob", "closed to all but")
+	o.bob.put("/secrets/closed/HIDDEN", 204)
+
+	o.ada.acts("/grant/secrets", "with=eve&confirmed=yes", "can decide about /secrets/closed, /secrets/diary.")
+	o.ada.acts("/grant/secrets", "with=bob&confirmed=yes", "Who can change something: bob (closed).")
+	o.ada.post("/grant/secrets/diary", "with=eve").want(o.t, 403, "")
+	o.ada.post("/grant/secrets/closed/missing", "with=eve").want(o.t, 403, "")
+	o.ada.reads(403, "/secrets/diary", "/secrets/closed/HIDDEN")
+	o.eve.reads(403, "/secrets/diary", "/secrets/closed/HIDDEN")
+
+	o.admin.acts("/revoke/secrets", "with=bob&confirmed=yes", "the owner: eve.")
+	o.wantOwnerOfAll(adaID, "/secrets/diary", "/secrets/closed/HIDDEN")
+}
+
+func scriptKeepsItsOwner(o *office) {
+	o.adaShares("/code", "bob")
+	o.bob.put("/code/main.go", 204)
+	o.ada.acts("/grant/code", "with=eve&may=change", "can decide about /code/main.go.")
+	o.eve.reads(200, "/code/main.go")
+	o.eve.post("/put/code/main.go?replace=yes", "hers").want(o.t, 403, "")
+	o.ada.acts("/revoke/code", "with=bob&confirmed=yes", "can decide about /code/main.go.")
+	o.wantOwnerOfAll(bobID, "/code/main.go")
+}
+
+func colleagueKeepsWhatHeMayChange(o *office) {
+	o.adaShares("/nested", "office")
+	o.ada.put("/nested/inner/first", 204)
+	o.ada.acts("/grant/nested/inner", "with=bob&may=change", "Shared")
+	for _, name := range []string{"/nested/outer", "/nested/his/file", "/nested/inner/his"} {
+		o.bob.put(name, 204)
+	}
+	o.ada.acts("/grant/nested", "with=eve", "Shared") // which names bob in his folder's default ACL
+	o.ada.put("/nested/his/hers", 204)
+
+	o.ada.acts("/grant/nested", "with=office&may=view", "Who can change something: bob (inner).")
+	o.wantOwnerOfAll(adaID, "/nested/outer", "/nested/his", "/nested/his/file")
+	o.wantOwnerOfAll(bobID, "/nested/inner/his")
+	o.ada.put("/nested/his/later", 204)
+	for _, name := range []string{"/nested/outer", "/nested/his/hers", "/nested/his/later"} {
+		o.bob.reads(200, name)
+		o.bob.post("/put"+name+"?replace=yes", "his").want(o.t, 403, "")
+	}
+}
+
+func ownerSharesColleaguesFile(o *office) {
+	o.adaShares("/one", "bob")
+	o.bob.put("/one/dir/file", 204)
+	o.bob.put("/one/dir/beside", 204)
+	o.ada.get("/permissions/one/dir/file").want(o.t, 200, `id="grant"`)
+	o.ada.acts("/grant/one/dir/file", "with=eve", "the owner: ada, eve.")
+	o.eve.reads(200, "/one/dir/file")
+	o.eve.reads(403, "/one/dir/beside")
+	o.eve.post("/grant/one/dir/file", "with=office").want(o.t, 403, "")
+	o.bob.post("/revoke/one/dir", "with=ada&confirmed=yes").want(o.t, 403, "keeps access")
+
+	o.ada.acts("/revoke/one/dir/file", "with=eve", "the owner: ada.")
+	o.eve.reads(403, "/one/dir/file")
+}
+
+func homesStayWithTheirUsers(o *office) {
+	const kimID = 5020
+	o.folderOf(0, "/staff", 0o755)
+	o.folderOf(bobID, "/staff/project", 0o700)
+	o.admin.acts("/grant/staff", "with=office&confirmed=yes", "Shared")
+	o.admin.acts("/grant/staff", "with=eve&may=change&confirmed=yes", "Shared")
+	o.admin.acts("/revoke/staff", "with=eve&confirmed=yes", "No longer")
+	o.wantOwnerOfAll(bobID, "/staff/project")
+
+	o.addUser(fmt.Sprint("name=kim&groups=office&home=/staff/kim&uid=", kimID)).put("/staff/kim/file", 204)
+	o.admin.acts("/grant/staff", "with=office&may=change&confirmed=yes", "Shared")
+	o.admin.acts("/revoke/staff", "with=office&confirmed=yes", "No longer")
+	o.wantOwnerOfAll(kimID, "/staff/kim", "/staff/kim/file")
+}
+
+func formerMemberLosesHisFiles(o *office) {
+	o.adaShares("/former", "office")
+	lee := o.addUser("name=lee&groups=office")
+	lee.put("/former/his", 204)
+	o.ada.put("/former/info/file", 204)
+	o.ada.acts("/grant/former/info", "with=lee", "Shared")
+	o.admin.acts("/users/lee", "role=user", "Saved")
+
+	o.ada.acts("/revoke/former", "with=office&confirmed=yes", "the owner: lee (info). Who can change something: nobody.")
+	lee.reads(403, "/former/his")
+}
+
+func strangerLosesHisFiles(o *office) {
+	o.adaShares("/stranger", "group:777")
+	member := &fs.Cred{UID: 4242, GID: 777}
+	check(o.t, o.files.WriteFile(o.t.Context(), member, "/stranger/file", nil, 0o666))
+	o.ada.acts("/grant/stranger", "with=group:777", "the owner: the group 777. Who can change something: nobody.")
+	o.wantOwnerOfAll(adaID, "/stranger/file")
+}
+
+func takenOutFilesAreInTrash(o *office) {
+	o.adaShares("/plan", "office")
+	o.ada.put("/plan/contracts/signed/a", 204)
+	o.ada.put("/plan/taken", 204)
+	o.ada.put("/plan/locked/a", 204)
+	o.chmod("/plan/locked/a", 0o600)
+	o.bob.put("/plan/his", 204)
+	o.bob.put("/home/bob/taken", 204)
+	his, hers := o.inodeOf("/plan/his"), o.inodeOf("/plan/contracts")
+
+	o.bob.post("/move/plan", "item=contracts&item=taken&to=/home/bob").want(o.t, 409, "")
+	o.bob.post("/move/plan", "item=contracts&item=locked&to=/home/bob").want(o.t, 403, "ask the owner")
+	o.bob.get("/files/home/bob/contracts").want(o.t, 404, "")
+	o.bob.acts("/rename/plan/contracts", "to=deals", "Renamed")
+	o.bob.acts("/move/plan/his", "to=/home/bob", "Moved")
+	if o.inodeOf("/home/bob/his") != his || o.inodeOf("/plan/deals") != hers {
+		o.t.Error("a move that takes nothing from ada has made a copy")
+	}
+
+	o.bob.acts("/rename/plan/deals", "to=/home/bob/deals", "in the trash of their former folder")
+	o.wantOwnerOfAll(bobID, "/home/bob/deals/signed/a")
+	o.bob.get("/download/home/bob/deals/signed/a").want(o.t, 200, "text")
+	o.ada.acts("/revoke/plan", "with=office&confirmed=yes", "No longer")
+	o.ada.get("/trash/plan").want(o.t, 200, "<bdi>deals<")
+	o.ada.acts("/restore/.past/deleted/plan/deals", "confirmed=yes", "Restored")
+	o.ada.get("/download/plan/deals/signed/a").want(o.t, 200, "text")
+}
