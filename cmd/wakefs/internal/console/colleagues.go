@@ -234,13 +234,7 @@ func revokeAccess(r *request) (reply, error) {
 
 // sharedPage lists what others have shared with the user, or have handed over to her.
 func sharedPage(r *request) (reply, error) {
-	homes := map[string]bool{"/home": true} // it may have only those of removed users
-	for _, other := range r.user.directory().Users {
-		for dir := other.Home; len(dir) > 1; dir = path.Dir(dir) {
-			homes[dir] = true
-		}
-	}
-	found, complete, err := r.user.files.SharedWith(r.Context(), r.user.account.Cred(), homes)
+	found, complete, err := r.user.files.SharedWith(r.Context(), r.user.account.Cred(), r.user.homesAndAbove())
 	found = slices.DeleteFunc(found, func(s userfs.Shared) bool {
 		return s.Path == r.user.account.Home && s.Attr.UID == r.user.account.UID
 	})

@@ -149,14 +149,21 @@ func homesStayWithTheirUsers(o *office) {
 
 func formerMemberLosesHisFiles(o *office) {
 	o.adaShares("/former", "office")
-	lee := o.addUser("name=lee&groups=office")
+	const leeID = 5021
+	lee := o.addUser(fmt.Sprint("name=lee&groups=office&uid=", leeID))
 	lee.put("/former/his", 204)
 	o.ada.put("/former/info/file", 204)
 	o.ada.acts("/grant/former/info", "with=lee", "Shared")
+	o.adaShares("/former-closed", "office")
+	lee.put("/former-closed/his", 204)
 	o.admin.acts("/users/lee", "role=user", "Saved")
 
-	o.ada.acts("/revoke/former", "with=office&confirmed=yes", "the owner: lee (info). Who can change something: nobody.")
 	lee.reads(403, "/former/his")
+	lee.reads(200, "/former/info/file")
+	o.wantOwnerOfAll(adaID, "/former/his")
+	o.wantOwnerOfAll(leeID, "/former-closed/his")
+	o.ada.acts("/revoke/former-closed", "with=office&confirmed=yes", "the owner: nobody.")
+	o.wantOwnerOfAll(adaID, "/former-closed/his")
 }
 
 func strangerLosesHisFiles(o *office) {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"sync"
 
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/console"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/mount/account"
@@ -72,6 +73,11 @@ func (n *Node) followAccounts() {
 		}
 		return accounts, nil
 	})
+}
+
+func (n *Node) handOverUploads(ctx context.Context, former fs.Cred) error {
+	o := console.Options{Meta: n.session, Stripes: n.stripes, Users: n.users, Owner: n.user(), Clock: n.clock}
+	return console.HandOverUploads(ctx, o, former)
 }
 
 // eachIDOfFiles is an account.IDSource. It reads this node's copy of the metadata, once that has

@@ -35,7 +35,8 @@ func (o *op) wayTo(p string) ([]guarded, error) {
 	return way, resolveErr
 }
 
-// ownsFolderAbove reports whether a user owns a folder, other than the root, above the end of a way.
+// ownsFolderAbove reports whether a user owns a folder, other than the root, above the end of a
+// way.
 func ownsFolderAbove(uid uint32, way []guarded) bool {
 	return len(way) > 2 && slices.ContainsFunc(way[1:len(way)-1], func(dir guarded) bool { return dir.attr.UID == uid })
 }

@@ -24,6 +24,8 @@ type sharing struct {
 	also inodeEdit
 	// takesTop gives the top of the tree to the user.
 	takesTop bool
+	// leaver, if set, is the former identity of a user who has left groups.
+	leaver *fs.Cred
 
 	top      *treeEntry
 	hasGiven bool // something has got another owner
@@ -32,6 +34,30 @@ type sharing struct {
 func (u *FS) shareTree(ctx context.Context, p string, s *sharing, skipped *Skipped) error {
 	t := &treeEdit{FS: u, change: u.editDecided, edit: s.edit, skipped: skipped}
 	return t.run(ctx, p)
+}
+
+// HandOver gives the files of a user who has left groups to the owners of the shared folders that
+// she may no longer change. It leaves the folders that she cannot enter at all, so a user who joins
+// again finds those as they were. former is her former identity, and folders is as for SharedWith.
+func (u *FS) HandOver(ctx context.Context, former fs.Cred, folders map[string]bool) error {
+	shares, _, err := u.SharedWith(ctx, former, folders)
+	if err != nil {
+		return err
+	}
+	user := u.Colleague(acl.Entry{Tag: acl.NamedUser, ID: former.UID})
+	for _, s := range shares {
+		if !s.Attr.IsDir() || s.Attr.UID == former.UID {
+			continue
+		}
+		enters, err := u.Admits(ctx, s.Path, user)
+		if enters {
+			err = u.shareTree(ctx, s.Path, &sharing{leaver: &former}, new(Skipped))
+		}
+		if err != nil && !IsMissing(err) {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *sharing) edit(o *op, e *treeEntry) (err error) {
@@ -159,6 +185,10 @@ func (s *sharing) heirOf(o *op, e *treeEntry) (heir uint32, passes bool) {
 		return 0, false
 	}
 
+	if s.leaver != nil {
+		return heir, owner == s.leaver.UID && e.parent.before.permits(s.leaver, change)
+	}
+
 	// The entry's own ACL still tells of the share after an interrupted edit, and after its owner has
 	// left the group.
 	isMadeForHeir := slices.ContainsFunc(e.before.list, acl.Entry{Tag: acl.NamedUser, ID: heir}.Same)
@@ -166,7 +196,8 @@ func (s *sharing) heirOf(o *op, e *treeEntry) (heir uint32, passes bool) {
 		isGroup := c.entry.Tag == acl.NamedGroup
 		isHis := c.cred.UID == owner || isGroup && (cred.Member(c.entry.ID) || isMadeForHeir)
 		mayChange := func(named acl.Entry) bool { return named.Same(c.entry) && named.Perm&PermWrite != 0 }
-		return isHis && c.perm&PermWrite == 0 && slices.ContainsFunc(e.before.list, mayChange)
+		isRemoved := c.cred.UID == owner && c.perm == 0
+		return isRemoved || isHis && c.perm&PermWrite == 0 && slices.ContainsFunc(e.before.list, mayChange)
 	})
 	return heir, wasMadeInShare || e.parent.before.permits(&cred, change)
 }

@@ -148,7 +148,8 @@ func (u *FS) removeOriginals(ctx context.Context, originals []original) error {
 		if err == nil {
 			continue
 		}
-		if _, gone := u.Stat(ctx, e.Path); !IsMissing(gone) { // a function may remove a result with its source
+		// A function may remove a result with its source.
+		if _, gone := u.Stat(ctx, e.Path); !IsMissing(gone) {
 			return errors.Join(u.sync(ctx), fs.Errorf("move", fs.KindOf(err), e.Path,
 				"all is copied, but this has changed meanwhile and stays; compare it with its copy"))
 		}

@@ -68,6 +68,7 @@ type Parts struct {
 	S3Endpoint string  // empty if the node does not serve S3
 	Console    Console // nil if it serves none
 	ConsoleURL string
+	HandOver   func(context.Context, fs.Cred) error // see console.HandOverUploads
 	Users      *account.Store
 	Links      UploadLinks
 
@@ -144,7 +145,7 @@ func (s *Server) Bind(p Parts) {
 		meta: p.Meta, triggers: &s.triggers, running: make(chan struct{}, 1), rehearsing: make(chan struct{}, 1),
 	}
 	s.quotas = quotaHandlers{meta: p.Meta, files: p.Files}
-	s.users = userHandlers{users: p.Users, consoleURL: p.ConsoleURL, homes: homes{
+	s.users = userHandlers{users: p.Users, consoleURL: p.ConsoleURL, handOver: p.HandOver, homes: homes{
 		files: client.New(client.Options{Meta: p.Session, Stripes: p.Files.Stripes(), Clock: p.Clock}),
 		owner: p.User, clock: p.Clock,
 		setQuota: s.forward.toLeader(wire.Quotas, jsonCall(s.quotas.quota)),

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/account"
 	"github.com/wakefs/wakefs/triggers/deploy"
@@ -18,6 +20,7 @@ type userHandlers struct {
 	homes      homes
 	consoleURL string // empty if this node serves no console
 	follow     call   // followAccountsCall, on the leader
+	handOver   func(ctx context.Context, former fs.Cred) error
 }
 
 // followAccountsCall returns when the functions have the rights of their users' accounts.
@@ -114,13 +117,26 @@ func (h *userHandlers) set(ctx context.Context, q admin.UserRequest) (admin.User
 			return admin.User{}, err
 		}
 	}
+	former := *u
 	if u, err = h.users.Set(ctx, u, q.Settings); err != nil {
 		return admin.User{}, err
 	}
-	if err := h.updateFunctions(ctx, u); err != nil {
+	if err := errors.Join(h.updateFunctions(ctx, u), h.afterLeaving(ctx, &former, u)); err != nil {
 		return admin.User{}, err
 	}
 	return h.describe(ctx, u)
+}
+
+// afterLeaving takes her uploads from a user who has left a group, and can still get to them.
+func (h *userHandlers) afterLeaving(ctx context.Context, former, u *account.User) error {
+	if !slices.ContainsFunc(former.GIDs, func(gid uint32) bool { return !slices.Contains(u.GIDs, gid) }) {
+		return nil
+	}
+	if err := h.handOver(context.WithoutCancel(ctx), former.Cred()); err != nil {
+		return fmt.Errorf("%s is changed, but may still own files in the folders of the former groups; "+
+			"add those groups, and remove them again: %w", u.Name, err)
+	}
+	return nil
 }
 
 func (h *userHandlers) invite(ctx context.Context, q admin.UserRequest) (admin.User, error) {
