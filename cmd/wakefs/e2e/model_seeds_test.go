@@ -98,7 +98,7 @@ func checkEachWaySucceeded(t *testing.T, succeeded map[string]int) {
 func modelOnOneNode(t *testing.T) *model.Model {
 	testkit.NeedRoot(t)
 	s3, console := testkit.Addr(t), testkit.Addr(t)
-	n := startNode(t, "--allow-run", "sh", "--s3", s3, "--web", console)
+	n := startNode(t, "--allow-run", "sh", "--listen", testkit.Addr(t), "--s3", s3, "--web", console)
 	return newModel(t, [2]*testNode{n, n.mount()}, s3, console)
 }
 
@@ -113,6 +113,7 @@ func newModel(t *testing.T, mounts [2]*testNode, s3, console string) *model.Mode
 	n := mounts[0]
 	config := model.Config{
 		Data: n.data, S3: s3, Console: console, Scratch: filepath.Join(n.dir, "local"), Wakefs: n.run,
+		WithToken: tokenUser(n.listen()),
 	}
 	for i, mount := range mounts {
 		config.Mounts[i] = mount.mnt

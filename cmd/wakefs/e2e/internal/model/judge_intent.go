@@ -116,6 +116,9 @@ func (w *world) judgeIntent() (err error) {
 		if err := w.judgeReader(person, all); err != nil {
 			return err
 		}
+		if err := w.judgeWriter(person); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -186,8 +189,12 @@ func (w *world) readsResult(person party, dir string, sources []string, isUpload
 	return meant
 }
 
-// judgeFunction checks that a person's function reads exactly the files that she can.
+// judgeFunction checks that a person's function reads exactly the files that she can. That of a
+// removed user must not run.
 func (w *world) judgeFunction(person party) error {
+	if w.isGone(person) {
+		return w.judgeWaking(person, "common")
+	}
 	files := slices.DeleteFunc(w.intent.paths(), func(p string) bool { return w.intent[p].isDir })
 	want, err := w.readable(person, files)
 	if err != nil {
@@ -205,7 +212,7 @@ func (w *world) judgeFunction(person party) error {
 }
 
 // judgeWaking checks that a file in a folder wakes a person's function if she can browse to it, and
-// does not if the folder is closed to her.
+// does not if the folder is closed to her, or she is removed.
 func (w *world) judgeWaking(person party, dir string) error {
 	u := w.office.user(person)
 	w.calls++
@@ -226,6 +233,9 @@ func (w *world) judgeWaking(person party, dir string) error {
 		if w.reads(person, p, w.intent[p]) != must {
 			meant = min(meant, undecided)
 		}
+	}
+	if w.isGone(person) {
+		meant = mustNot
 	}
 	if woken := err == nil; meant == must && !woken || meant == mustNot && woken {
 		return faultf("intent: the wrong functions wake", "%s's function, by a file in %s: %v", person, dir, woken)

@@ -47,6 +47,9 @@ type Config struct {
 	Scratch string // an empty directory on a local disk that has ACLs
 	// Wakefs runs a command against the node.
 	Wakefs func(args ...string) (stdout, stderr string, code int)
+	// WithToken connects as a machine that keeps its credentials in the directory state, and calls
+	// use. If the node refuses the machine, it does nothing.
+	WithToken func(token, state string, use func(Machine) error) error
 	// Without matches the names of the kinds of step to leave out. It may be nil.
 	Without *regexp.Regexp
 }

@@ -21,6 +21,7 @@ type office struct {
 	number int
 	people []*user
 	gone   map[*user]bool // those who are removed
+	roles  [4]string      // by person
 }
 
 // A party is one with whom a folder can be shared: a person or a team of an office, or everybody.
@@ -99,6 +100,7 @@ func (w *world) enterOffice() error {
 		if person == ann || person == ben {
 			home = w.shared(person.String())
 		}
+		w.office.roles[person] = roleUser
 		changing.Go(func() { errs[i] = w.setTeams(person, firstTeams[person], home) })
 	}
 	changing.Wait()
@@ -141,17 +143,13 @@ func (w *world) setTeams(person party, in []party, home string) error {
 		groups = append(groups, fmt.Sprint(o.name(team), ":", o.id(team)))
 		gids = append(gids, o.id(team))
 	}
-	request := map[string]any{"name": u.name, "groups": groups, "home": home}
+	request := map[string]any{"name": u.name, "groups": groups, "home": home, "role": o.roles[person]}
 	w.mu.Lock()
 	gone := o.gone[u]
 	delete(o.gone, u)
 	w.mu.Unlock()
-	unchanged := !gone && home == "" && slices.Equal(gids, u.groups)
 	u.gid = u.uid
 	u.groups = gids
-	if unchanged {
-		return nil
-	}
 	if !gone {
 		_, err := admin.Call[admin.User](context.Background(), w.node, "user.set", request)
 		return err

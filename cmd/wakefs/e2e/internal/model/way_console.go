@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -136,6 +137,9 @@ func (c *chooser) inConsole(verb, p, field, value string, cmd command) []step {
 	u := c.userFor(cmd.paths[0])
 	text := sh("console %s /%s/$W/%s -d confirmed=yes --data-urlencode %s", u.name, verb, p, field+"="+value)
 	return []step{{text: text, take: func(w *world) error {
+		if cmd.moves && w.tree.mayBeTakenOut(u, cmd.paths[0], cmd.paths[1]) {
+			return errUnsuited
+		}
 		product := func() (outcome, error) {
 			form := url.Values{field: {value}, "confirmed": {"yes"}}
 			return w.console(u, "POST", url.URL{Path: "/" + verb + w.abs(p)}, form.Encode())
@@ -150,6 +154,18 @@ func (c *chooser) inConsole(verb, p, field, value string, cmd command) []step {
 		}
 		return w.act(a)
 	}}}
+}
+
+// mayBeTakenOut reports whether the console may answer a move with copies, because it takes what
+// others own out of a folder of the top. The twin cannot follow that, so RunTeams judges it.
+func (t tree) mayBeTakenOut(u *user, from, to string) bool {
+	isForeign := func(p string) bool { return within(p, from) && int(t[p].uid) != u.uid }
+	top := t[topOf(from)]
+	if u == root || top == nil || path.Dir(from) == "." || path.Dir(from) == path.Dir(to) || int(top.uid) == u.uid {
+		return false
+	}
+	staysWithOwner := top.uid != 0 && path.Dir(to) != "." && topOf(from) == topOf(to)
+	return !staysWithOwner && slices.ContainsFunc(t.paths(), isForeign)
 }
 
 // consoleRestore copies a deleted path out of the snapshot, with the contents and times of then.

@@ -110,12 +110,17 @@ func (s sharing) step() step {
 			err = w.adopt(after, change{})
 		}
 		foreignWay := slices.ContainsFunc(above(s.path), func(dir string) bool { return !s.controls(before[dir]) })
+		ownsAbove := func(u *user) bool {
+			return slices.ContainsFunc(above(s.path), func(dir string) bool { return int(before[dir].uid) == u.uid })
+		}
+		readsInOwnFolder := ownsAbove(s.by) && slices.Contains(before[s.path].readers, s.by)
+		mustWork := s.verb == "revoke" && (s.by == root || !ownsAbove(s.with)) || s.verb == "grant" && !foreignWay
 		switch {
 		case err != nil:
 			return err
-		case got.ok && !mayChmod.ok:
+		case got.ok && !mayChmod.ok && !readsInOwnFolder:
 			return faultf("rights: wakefs allows sharing, and the kernel no chmod", "it %v", mayChmod)
-		case !got.ok && mayChmod.ok && (s.verb == "revoke" || !foreignWay):
+		case !got.ok && mayChmod.ok && mustWork:
 			return faultf("rights: the kernel allows chmod, and wakefs no sharing", "it %v", got)
 		case got.ok:
 			w.succeed()
@@ -130,7 +135,8 @@ func (s sharing) judge(before, after tree, ok bool) error {
 	mayChange := map[uint64]bool{}
 	for p, e := range before {
 		isBesideTheWay := s.verb == "grant" && slices.Contains(above(s.path), path.Dir(p))
-		if ok && s.controls(e) && (within(p, s.path) || within(s.path, p) || isBesideTheWay) {
+		isHers := s.controls(e) || slices.ContainsFunc(above(p), func(dir string) bool { return s.controls(before[dir]) })
+		if ok && isHers && (within(p, s.path) || within(s.path, p) || isBesideTheWay) {
 			mayChange[e.ino] = true
 		}
 	}
@@ -140,7 +146,8 @@ func (s sharing) judge(before, after tree, ok bool) error {
 			return faultf("rights: sharing changes what it must not", "%s was %v, and is %v", p, was, is)
 		}
 		for _, reader := range is.readers {
-			if reader != s.with && !slices.Contains(was.readers, reader) {
+			isHeir := reader.uid == int(before[s.path].uid) && s.by == root && was.uid != after[p].uid
+			if reader != s.with && !isHeir && !slices.Contains(was.readers, reader) {
 				return faultf("rights: sharing admits another user", "%s can now read %s", reader.name, p)
 			}
 		}

@@ -63,7 +63,7 @@ func moveSelection(c *chooser) []step {
 		var lines []string
 		for _, p := range paths {
 			to := path.Join(dir, path.Base(p))
-			if w.crossesQuota(p, to) {
+			if w.crossesQuota(p, to) || w.tree.mayBeTakenOut(u, p, to) {
 				return errUnsuited
 			}
 			lines = append(lines, sh(`test ! -e %[2]s -a ! -L %[2]s && mv -T %[1]s %[2]s`, p, to))

@@ -20,8 +20,8 @@ import (
 // administrator does.
 
 const (
-	teamSteps      = 16 // of a seed, after the first
-	maxTeamFolders = 8
+	teamSteps      = 24 // of a seed, after the first
+	maxTeamFolders = 10
 )
 
 var (
@@ -36,6 +36,11 @@ var teamKinds = []kind{
 	shareKind,
 	stopSharingKind,
 	closeKind,
+	{"teams: work in a share", 5, workInShare},
+	{"teams: narrow a share", 2, narrowShare},
+	{"teams: key", 2, addKey},
+	{"teams: folder token", 2, addToken},
+	{"teams: role", 2, changeRole},
 	{"teams: move", 4, moveForTeam},
 	{"teams: move across a quota", 2, moveAcrossTeamQuota},
 	{"teams: delete and restore", 3, deleteAndRestore},
@@ -95,13 +100,18 @@ func teamStep(text string, paths []string, do func(*world) error) []step {
 			return err
 		}
 		w.succeed()
-		return w.judgeIntent()
+		for _, judge := range []func() error{w.judgeIntent, w.judgeRows, w.judgeCredentials} {
+			if err := judge(); err != nil {
+				return err
+			}
+		}
+		return nil
 	}}}
 }
 
 // by returns the person who takes a step, and notes her in its text.
 func (w *world) by(person party, can bool) party {
-	if person == administrator || !can || w.office.gone[w.office.user(person)] {
+	if person == administrator || !can || w.isGone(person) || w.office.roles[person] != roleUser {
 		person = administrator
 	}
 	last := &w.taken[len(w.taken)-1]
@@ -186,29 +196,44 @@ func (w *world) writerOf(dir string, first party) party {
 	return w.by(administrator, true)
 }
 
-// controllerOf returns the owner of a path if she can change who uses all of it, and can open and
-// seal the way there.
-func (w *world) controllerOf(p string) party {
-	owner := w.intent[p].owner
-	needsOthers := slices.ContainsFunc(above(p), func(dir string) bool {
-		return !w.intent[dir].has(everybody) && !w.intent.ownsAll(owner, dir)
-	})
-	return w.by(owner, !needsOthers && w.ownsAndReaches(owner, p))
+// controllerOf returns a person who decides about all of a tree, and can open and seal the way
+// there: the owner of the tree or of a folder above, in turns. Otherwise it returns the
+// administrator.
+func (w *world) controllerOf(p string, suits func(party) bool) party {
+	owners := append(w.intent.ownersAbove(p), w.intent[p].owner)
+	for i := range owners {
+		person := owners[(len(w.taken)+i)%len(owners)]
+		if person == administrator {
+			continue
+		}
+		needsOthers := slices.ContainsFunc(above(p), func(dir string) bool {
+			isHers := w.intent[dir].owner == person || slices.Contains(w.intent.ownersAbove(dir), person)
+			return !w.intent[dir].has(everybody) && (!isHers || w.reads(person, dir, w.intent[dir]) != must)
+		})
+		if suits(person) && !needsOthers && w.readsAll(person, p) {
+			return w.by(person, true)
+		}
+	}
+	return w.by(administrator, true)
 }
 
-func (w *world) ownsAndReaches(person party, top string) bool {
-	return person != administrator && w.intent.ownsAll(person, top) && w.reads(person, top, w.intent[top]) == must
+func (w *world) readsAll(person party, top string) bool {
+	return !slices.ContainsFunc(w.intent.below(top), func(p string) bool { return w.reads(person, p, w.intent[p]) != must })
 }
 
 func makeTeamFolder(c *chooser) []step {
-	dir, name, first := c.teamFolder(), c.freshName("d"), oneOf(c, persons...)
+	return makingFolder(path.Join(c.teamFolder(), c.freshName("d")), oneOf(c, persons...))
+}
+
+func makingFolder(p string, first party) []step {
+	dir, name := path.Dir(p), path.Base(p)
 	return teamStep(byLater+sh("console $BY /mkdir$O/%s -d name=%s", dir, name), []string{dir}, func(w *world) error {
 		folders := slices.DeleteFunc(w.intent.paths(), func(p string) bool { return !w.intent[p].isDir })
 		if len(folders) >= maxTeamFolders {
 			return errUnsuited
 		}
 		by := w.writerOf(dir, first)
-		w.intent[path.Join(dir, name)] = w.intent[dir].child(by, true)
+		w.intent[p] = w.intent[dir].child(by, true)
 		return w.post(by, "mkdir", dir, url.Values{"name": {name}})
 	})
 }
@@ -216,8 +241,11 @@ func makeTeamFolder(c *chooser) []step {
 func uploadForTeam(c *chooser) []step { return c.uploadingTo(c.teamFolder()) }
 
 func (c *chooser) uploadingTo(dir string) []step {
-	first := oneOf(c, persons...)
-	p := path.Join(dir, c.freshName("f"))
+	return uploading(path.Join(dir, c.freshName("f")), oneOf(c, persons...))
+}
+
+func uploading(p string, first party) []step {
+	dir := path.Dir(p)
 	return teamStep(byLater+sh("console $BY /put$O/%s -d x", p), []string{dir}, func(w *world) error {
 		return w.uploadAs(w.writerOf(dir, first), p)
 	})
@@ -239,10 +267,24 @@ func granting(p string, with party, may string) []step {
 		if w.intent[p].owner == with || w.isGone(with) {
 			return errUnsuited
 		}
-		by := w.controllerOf(p)
-		w.intent.share(p, with, may == "change")
-		return w.post(by, "grant", p, url.Values{"with": {w.office.name(with)}, "may": {may}, "confirmed": {"yes"}})
+		by := w.controllerOf(p, func(person party) bool { return person != with })
+		form := url.Values{"with": {w.office.name(with)}, "may": {may}, "confirmed": {"yes"}}
+		return w.changeShare(by, "grant", p, form, func() { w.intent.share(p, with, may == "change") })
 	})
+}
+
+// changeShare posts a form, records what it means, and judges the owners and the console's notice.
+func (w *world) changeShare(by party, verb, p string, form url.Values, record func()) error {
+	makers := w.makers(p)
+	record()
+	notice, err := w.notice(by, verb, p, form)
+	if err == nil {
+		err = w.judgeOwners(p, makers)
+	}
+	if err != nil {
+		return err
+	}
+	return w.judgeHolders(p, notice)
 }
 
 func (w *world) isGone(p party) bool {
@@ -288,9 +330,9 @@ func revoking(p string, with party, shares func(intent, string) []party) []step 
 		if !slices.Contains(shares(w.intent, p), with) || w.isGone(with) {
 			return errUnsuited
 		}
-		by := w.controllerOf(p)
-		w.intent.unshare(p, with)
-		return w.post(by, "revoke", p, url.Values{"with": {w.office.name(with)}, "confirmed": {"yes"}})
+		by := w.controllerOf(p, func(party) bool { return !slices.Contains(w.intent.ownersAbove(p), with) })
+		form := url.Values{"with": {w.office.name(with)}, "confirmed": {"yes"}}
+		return w.changeShare(by, "revoke", p, form, func() { w.intent.unshare(p, with) })
 	})
 }
 
@@ -300,19 +342,21 @@ func closeFolder(c *chooser) []step {
 		if !w.intent[p].has(everybody) {
 			return errUnsuited
 		}
-		by := w.controllerOf(p)
+		by := w.controllerOf(p, func(person party) bool { return person == w.intent[p].owner })
 		w.intent.close(p)
 		return w.post(by, "permissions", p, url.Values{"bits": {"700"}})
 	})
 }
 
-func moveForTeam(c *chooser) []step { return moving(c.teamItem(), c.teamFolder(), !c.oneIn(4)) }
+func moveForTeam(c *chooser) []step {
+	return moving(c.teamItem(), c.teamFolder(), !c.oneIn(4), oneOf(c, persons...))
+}
 
 // moveAcrossTeamQuota returns the steps that put a file into a folder, give the home or the team's
 // folder above that a quota, and move it out. The quota is meant to make no difference.
 func moveAcrossTeamQuota(c *chooser) []step {
 	p := c.recorded(func(p string, m *meant) bool { return m.isDir && path.Dir(p) != "." })
-	top, _, _ := strings.Cut(p, "/")
+	top := topOf(p)
 	dir := c.recorded(func(p string, m *meant) bool { return m.isDir && !within(p, top) })
 	limiting := teamStep(sh("wakefs quota $O/%s 1GiB", top), []string{p}, func(w *world) error {
 		w.counting.RLock()
@@ -320,27 +364,7 @@ func moveAcrossTeamQuota(c *chooser) []step {
 		_, err := w.wakefs("quota", w.shared(top), "1GiB")
 		return err
 	})
-	return slices.Concat(c.uploadingTo(p), limiting, moving(p, dir, !c.oneIn(4)))
-}
-
-func moving(p, dir string, reshare bool) []step {
-	text := byLater + sh("console $BY /move$O/%s -d item=%s -d to=$O/%s", path.Dir(p), path.Base(p), dir)
-	if reshare {
-		text += " -d reshare=on"
-	}
-	return teamStep(text, []string{p, dir}, func(w *world) error {
-		if within(dir, p) || dir == path.Dir(p) {
-			return errUnsuited
-		}
-		owner := w.intent[p].owner
-		by := w.by(owner, w.ownsAndReaches(owner, p) && w.changes(owner, path.Dir(p)) && w.changes(owner, dir))
-		w.intent.move(p, dir, reshare)
-		form := url.Values{"item": {path.Base(p)}, "to": {w.shared(dir)}}
-		if reshare {
-			form.Set("reshare", "on")
-		}
-		return w.post(by, "move", path.Dir(p), form)
-	})
+	return slices.Concat(c.uploadingTo(p), limiting, moving(p, dir, !c.oneIn(4), oneOf(c, persons...)))
 }
 
 // A deletion is a tree that the world's snapshot has.
@@ -403,7 +427,7 @@ func restoreVersion(c *chooser) []step {
 func uploadAsViewer(c *chooser) []step {
 	p := c.teamFile()
 	text := sh("for p in ann ben cat dan; do console $p /put$O/%s --url-query replace=yes -d y; done", p)
-	uploading := teamStep(text, []string{p}, func(w *world) error {
+	replacing := teamStep(text, []string{p}, func(w *world) error {
 		target := url.URL{Path: "/put" + w.shared(p), RawQuery: "replace=yes"}
 		for _, person := range persons {
 			if _, err := w.console(w.office.user(person), "POST", target, "y"); err != nil {
@@ -412,7 +436,7 @@ func uploadAsViewer(c *chooser) []step {
 		}
 		return nil
 	})
-	return append(granting(p, c.anyColleague(p), "view"), uploading...)
+	return append(granting(p, c.anyColleague(p), "view"), replacing...)
 }
 
 // deleteAndRestore returns the steps that take a snapshot, perhaps take a right to a tree from
@@ -493,9 +517,16 @@ func handOver(c *chooser) []step {
 
 func changeTeams(c *chooser) []step {
 	person := oneOf(c, persons...)
-	in := slices.DeleteFunc(slices.Clone(teams), func(party) bool { return c.oneIn(2) })
+	return settingTeams(person, slices.DeleteFunc(slices.Clone(teams), func(party) bool { return c.oneIn(2) }))
+}
+
+func settingTeams(person party, in []party) []step {
 	return teamStep(fmt.Sprint("set_teams ", person, " ", strings.Trim(fmt.Sprint(in), "[]")), nil, func(w *world) error {
+		makers := w.makers(".")
 		if err := w.setTeams(person, in, ""); err != nil {
+			return err
+		}
+		if err := w.judgeLeaver(person, makers); err != nil {
 			return err
 		}
 		return w.judgeFunction(person)

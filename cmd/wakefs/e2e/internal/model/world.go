@@ -35,10 +35,11 @@ type world struct {
 	cleanups []func() error
 
 	// Of RunTeams.
-	office     *office
-	intent     intent
-	deletion   *deletion // the last one, until it is restored
-	inSnapshot intent    // of the tree for which the snapshot was taken
+	office      *office
+	intent      intent
+	credentials []credential
+	deletion    *deletion // the last one, until it is restored
+	inSnapshot  intent    // of the tree for which the snapshot was taken
 }
 
 func (m *Model) newWorld(seed uint64, timeout time.Duration) *world {

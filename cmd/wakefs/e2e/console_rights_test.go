@@ -1,0 +1,294 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"os/exec"
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/mount/s3/s3test"
+)
+
+// A bureau is a team whose people have fixed IDs, so that the kernel can judge what the pages say.
+type bureau struct {
+	*team
+	s3 string // the address of the endpoint
+}
+
+// bureauIDs are the arguments of setpriv for each person. Bob and Dan are in the group office.
+var bureauIDs = map[string]string{
+	"ada": "--reuid=20001 --regid=20001 --clear-groups",
+	"bob": "--reuid=20002 --regid=20002 --groups=20100",
+	"dan": "--reuid=20003 --regid=20003 --groups=20100",
+	"eve": "--reuid=20004 --regid=20004 --clear-groups",
+}
+
+// newBureau opens a browser at a node's console, in which Ada is logged in last.
+func newBureau(n *testNode) *bureau {
+	u := &bureau{team: &team{testNode: n, desk: newBrowser(n.t)}}
+	n.script("chmod 755 .")
+	b := u.desk
+	b.logIn(n)
+	b.tolerate("status of 40[13]")
+	n.ok("user", "add", "dan", "--uid", "20003", "--group", "office:20100", "--no-password")
+	n.ok("user", "add", "eve", "--uid", "20004", "--no-password")
+	for _, person := range [][]string{{"bob", "--uid", "20002", "--group", "office"}, {"ada", "--uid", "20001"}} {
+		_, invitation, _ := strings.Cut(n.ok(append([]string{"user", "add"}, person...)...), "/invitation")
+		b.open("/invitation" + strings.TrimSpace(invitation))
+		b.fill("[name=password]", password)
+		b.fill("[name=again]", password)
+		b.click("button", "Save")
+		b.see("h1", person[0])
+	}
+	return u
+}
+
+// as waits until a script succeeds for a person, in Ada's home on the mount.
+func (u *bureau) as(person, script string) {
+	u.t.Helper()
+	args := append(strings.Fields(bureauIDs[person]), "sh", "-ec", "A=$0/home/ada; "+script, u.path())
+	u.eventually(person+": "+script, func() error {
+		if out, err := exec.Command("setpriv", args...).CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
+}
+
+func (u *bureau) share(p, with, may string) {
+	u.t.Helper()
+	b := u.desk
+	b.open("/permissions" + p)
+	b.fill("#grant [name=with]", with)
+	b.fill("#grant [name=may]", may)
+	b.click("#grant button", "Share")
+	b.see("#notice", "Shared with")
+}
+
+func (u *bureau) unshare(p, with string) {
+	u.t.Helper()
+	b := u.desk
+	b.open("/permissions" + p)
+	b.click("#colleagues button", with)
+	b.see("form", "pass to ada")
+	b.click("#confirm", "")
+}
+
+// move moves a folder with the picker, and leaves its checkbox as it is.
+func (u *bureau) move(p, to string) {
+	u.t.Helper()
+	b := u.desk
+	b.open("/files" + p)
+	b.tap("#more", "")
+	b.click("button", "Move this folder")
+	b.fill("#destination [name=typed]", to)
+	b.click("#destination button", "Go")
+	b.click("#confirm", "Move to")
+	b.see("#notice", "Moved")
+}
+
+func TestOwnerDecidesInBrowser(t *testing.T) {
+	testkit.NeedRoot(t)
+	ownerDecides(newBureau(startNode(t, "--web", testkit.Addr(t))))
+}
+
+func TestOwnerDecidesOnFollower(t *testing.T) {
+	testkit.NeedRoot(t)
+	at := testkit.Addr(t)
+	first := startNode(t, "--disks", "1", "--listen", at, "--web", testkit.Addr(t))
+	follower := first.join(at, "--web", testkit.Addr(t))
+	if first.leader(first, follower) == follower {
+		follower = first
+	}
+	ownerDecides(newBureau(follower))
+}
+
+func ownerDecides(u *bureau) {
+	u.endShare()
+	u.narrowShare()
+	u.moveIntoPrivateFolder()
+	u.colleagueMovesFolderOut()
+	u.desk.open("/login") // any other page would report that the node is gone
+}
+
+func (u *bureau) endShare() {
+	u.as("ada", "mkdir -p $A/audit/info; echo info >$A/audit/info/a.txt")
+	u.share("/home/ada/audit", "office", "change")
+	u.share("/home/ada/audit/info", "bob", "view")
+	u.as("dan", "echo findings >$A/audit/notes.txt")
+	u.as("bob", "grep findings $A/audit/notes.txt")
+
+	u.unshare("/home/ada/audit", "office")
+	u.desk.see("#notice", "apart from the owner: bob (info). Who can change something: nobody.")
+	u.as("bob", "cat $A/audit/info/a.txt; test ! -r $A/audit/notes.txt -a ! -w $A/audit/notes.txt")
+	u.as("ada", "test -O $A/audit/notes.txt; echo corrected >$A/audit/notes.txt")
+}
+
+func (u *bureau) narrowShare() {
+	u.as("ada", "mkdir $A/budget")
+	u.share("/home/ada/budget", "office", "change")
+	u.as("dan", "mkdir -p $A/budget/dans; echo 1 >$A/budget/dans/upload")
+	u.as("ada", "echo 2 >$A/budget/dans/hers")
+
+	u.share("/home/ada/budget", "office", "view")
+	u.desk.see("#notice", "apart from the owner: bob, dan, the group office. Who can change something: nobody.")
+	u.share("/home/ada/budget", "eve", "view")
+	for _, person := range []string{"bob", "dan", "eve"} {
+		u.as(person, `cat $A/budget/dans/upload $A/budget/dans/hers; cd $A/budget
+			test -z "$(find . -writable -o -user $(id -u))"`)
+	}
+}
+
+func (u *bureau) moveIntoPrivateFolder() {
+	u.as("ada", "mkdir -p $A/menus $A/private; chmod 700 $A/private; echo soup >$A/menus/monday")
+	u.share("/home/ada/menus", "eve", "view")
+
+	u.move("/home/ada/menus", "/home/ada/private")
+	u.desk.see("#notice", "closed to eve, who can no longer open")
+	u.as("eve", "test ! -r $A/private/menus/monday")
+	u.share("/home/ada/private/menus", "eve", "view")
+	u.as("eve", "grep soup $A/private/menus/monday")
+}
+
+func (u *bureau) colleagueMovesFolderOut() {
+	b := u.desk
+	u.as("ada", "mkdir -p $A/plan/contracts; echo signed >$A/plan/contracts/a.txt")
+	u.share("/home/ada/plan", "office", "change")
+	u.sitDown("bob")
+	u.move("/home/ada/plan/contracts", "/home/bob")
+	b.see("#notice", "in the trash of their former folder")
+	u.as("bob", "grep signed $0/home/bob/contracts/a.txt")
+
+	u.sitDown("ada")
+	u.unshare("/home/ada/plan", "office")
+	b.open("/trash/home/ada/plan")
+	b.click(rowOf("contracts")+" button", "Restore")
+	u.as("ada", "grep signed $A/plan/contracts/a.txt")
+	u.as("bob", "test ! -r $A/plan/contracts/a.txt")
+}
+
+// TestCredentialsFromConsole makes keys and a token in the browser, and then changes their users.
+func TestCredentialsFromConsole(t *testing.T) {
+	testkit.NeedRoot(t)
+	s3 := testkit.Addr(t)
+	u := newBureau(startNode(t, "--disks", "1", "--listen", testkit.Addr(t), "--web", testkit.Addr(t), "--s3", s3))
+	u.s3 = s3
+	u.boss = newBrowser(t)
+	u.boss.logIn(u.testNode)
+	u.as("ada", "mkdir $A/team; echo private >$A/diary")
+	u.share("/home/ada/team", "office", "change")
+	u.as("ada", "echo plan >$A/team/plan")
+
+	u.tokenReadsAsBob()
+	u.keysFollowGroupsAndRole()
+	u.keyForRootEndsWithRole()
+	u.desk.open("/login")
+	u.boss.open("/login")
+}
+
+func (u *bureau) tokenReadsAsBob() {
+	u.boss.open("/access")
+	u.boss.fill("#tokens [name=folder]", "/home")
+	u.boss.fill("#tokens [name=user]", "bob")
+	u.boss.click("#addfoldertoken", "")
+	token := regexp.MustCompile(`--token[ =](\S+)`).FindStringSubmatch(u.boss.copyable())
+	if token == nil {
+		u.t.Fatalf("no token is in %q", u.boss.copyable())
+	}
+	machine := newNode(u.t, "--state", u.t.TempDir(), "--token", token[1])
+	machine.at = u.listen()
+	machine.start()
+	machine.prepare("grep plan home/ada/team/plan; if cat home/ada/diary; then exit 1; fi")
+
+	u.setGroups("bob", "")
+	u.as("ada", "echo later >$A/team/later")
+	machine.prepare("ls home/bob; if cat home/ada/team/later; then exit 1; fi")
+	machine.stop()
+	u.setGroups("bob", "office")
+}
+
+// copiedKey returns a client with the key that a page shows.
+func (u *bureau) copiedKey(b *browser) *s3test.Client {
+	key := regexp.MustCompile(`(?s)(?:KEY_ID=|Access key: )(\S+).*(?:ACCESS_KEY=|Secret key: )(\S+)`).FindStringSubmatch(b.copyable())
+	if key == nil {
+		u.t.Fatalf("no key is in %q", b.copyable())
+	}
+	return s3test.New("http://"+u.s3, key[1], key[2])
+}
+
+func (u *bureau) addKey(b *browser, name, user string) *s3test.Client {
+	b.open("/access")
+	b.fill("#keys [name=name]", name)
+	b.fill("#keys [name=user]", user)
+	b.fill("#keys [name=buckets]", "home")
+	b.click("#addkey", "")
+	return u.copiedKey(b)
+}
+
+// keyMay checks whether a key reads a file, and whether it writes another beside that.
+func (u *bureau) keyMay(key *s3test.Client, object string, read, write bool) {
+	u.t.Helper()
+	for method, want := range map[string]bool{"GET": read, "PUT": write} {
+		target := object
+		if method == "PUT" {
+			target = path.Join(path.Dir(object), "by-key")
+		}
+		res, err := key.Do(u.t.Context(), method, target, nil)
+		u.must(err)
+		if wanted := map[bool]int{true: http.StatusOK, false: http.StatusForbidden}[want]; res.Status != wanted {
+			u.t.Errorf("%s %s: status %d, want %d", method, target, res.Status, wanted)
+		}
+	}
+}
+
+func (u *bureau) setRole(name, role string) {
+	u.boss.open("/users/" + name)
+	u.boss.fill("#change-user [name=role]", role)
+	u.boss.click("main button", "Save")
+	u.boss.see(".banner", "Saved the changes")
+}
+
+func (u *bureau) keysFollowGroupsAndRole() {
+	const plan = "home/ada/team/plan"
+	given := u.addKey(u.boss, "given", "bob")
+	u.sitDown("bob")
+	u.desk.open("/account")
+	u.desk.fill("[action$='/account/key'] [name=name]", "laptop")
+	u.desk.click("#addkey", "")
+	own := u.copiedKey(u.desk)
+	check := func(read, write bool, claim string) {
+		u.t.Helper()
+		u.keyMay(given, plan, read, write)
+		u.keyMay(own, plan, read, write)
+		u.boss.open("/access")
+		u.boss.await(`[...document.querySelectorAll("#keys tbody tr")].filter(row => row.cells[3].innerText == %s).length == 2`, claim)
+	}
+
+	u.setGroups("bob", "")
+	check(false, false, "read, write") // in his home, for example
+	u.setGroups("bob", "office")
+	check(true, true, "read, write")
+	u.setRole("bob", "viewer")
+	check(true, false, "read")
+	u.setRole("bob", "user")
+	check(true, true, "read, write")
+}
+
+func (u *bureau) keyForRootEndsWithRole() {
+	const diary = "home/ada/diary"
+	u.setRole("bob", "administrator")
+	key := u.addKey(u.desk, "as-root", "0:0")
+	u.keyMay(key, diary, true, true)
+	u.desk.open("/account")
+
+	u.setRole("bob", "user")
+	u.keyMay(key, diary, false, false)
+	u.boss.open("/access")
+	u.boss.see("#keys tr", "suspended")
+	u.setRole("bob", "administrator")
+	u.keyMay(key, diary, true, true)
+}
