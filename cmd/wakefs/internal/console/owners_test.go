@@ -127,6 +127,9 @@ func ownerSharesColleaguesFile(o *office) {
 	o.eve.reads(403, "/one/dir/beside")
 	o.eve.post("/grant/one/dir/file", "with=office").want(o.t, 403, "")
 	o.bob.post("/revoke/one/dir", "with=ada&confirmed=yes").want(o.t, 403, "keeps access")
+	o.ada.put("/one/dir/hers", 204)
+	o.bob.acts("/grant/one/dir", "with=ada&may=view", "Shared")
+	o.wantOwnerOfAll(adaID, "/one/dir/hers")
 
 	o.ada.acts("/revoke/one/dir/file", "with=eve", "the owner: ada.")
 	o.eve.reads(403, "/one/dir/file")

@@ -27,11 +27,15 @@ type sharing struct {
 	// leaver, if set, is the former identity of a user who has left groups.
 	leaver *fs.Cred
 
+	way      []guarded // to the top
 	top      *treeEntry
 	hasGiven bool // something has got another owner
 }
 
-func (u *FS) shareTree(ctx context.Context, p string, s *sharing, skipped *Skipped) error {
+func (u *FS) shareTree(ctx context.Context, p string, s *sharing, skipped *Skipped) (err error) {
+	if s.way, err = u.guardsTo(ctx, p); err != nil {
+		return err
+	}
 	t := &treeEdit{FS: u, change: u.editDecided, edit: s.edit, skipped: skipped}
 	return t.run(ctx, p)
 }
@@ -164,6 +168,8 @@ func (s *sharing) heirOf(o *op, e *treeEntry) (heir uint32, passes bool) {
 	owner, heir := e.Attr.UID, s.top.Attr.UID
 	switch {
 	case o.isAdministrators(owner) || o.IsHome != nil && o.IsHome(e.Path):
+		return 0, false
+	case ownsFolderAbove(owner, s.way): // or a colleague could take her files by way of his subfolder
 		return 0, false
 	case e.parent == nil:
 		return o.Cred.UID, s.takesTop && !o.Controls(&e.Attr)
