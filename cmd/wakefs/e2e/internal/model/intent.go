@@ -18,6 +18,7 @@ type meant struct {
 	// may has those who are meant to read it, and whether they are also meant to change it.
 	may map[party]bool
 	// perhaps has those of whom the manual says nothing: mostly those who had it before a move.
+	// One who is also in may is meant to read it, and may perhaps change it.
 	perhaps map[party]bool
 	// onlyFolderCloses is set if it was open to everybody, and a folder above has closed it. Whoever
 	// may enter that folder may then read it without a share.
@@ -180,6 +181,9 @@ func arriving(old, dir *meant) *meant {
 		switch {
 		case old.has(with):
 			m.may[with] = old.may[with]
+			if old.perhaps[with] {
+				m.perhaps[with] = true
+			}
 		case old.has(everybody):
 			m.may[with] = false
 		default:
@@ -206,6 +210,9 @@ func (in intent) restore(top string, removed intent, former *meant) {
 	for p, old := range removed {
 		m := arriving(old, dir)
 		for with := range m.may {
+			if m.may[with] && !dir.may[with] && !former.may[with] { // it had a wider share of its own
+				m.perhaps[with] = true
+			}
 			m.may[with] = m.may[with] && dir.may[with]
 		}
 		for with := range joined(old.may, old.perhaps) {
