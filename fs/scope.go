@@ -6,9 +6,9 @@ import (
 )
 
 // Scope confines a machine to one folder and one user. Whatever the machine sends, it reads and
-// changes only what is inside that folder, as that user could. A file that it has opened there stays
-// usable until it is closed. A node takes the Scope from the Member of the connection, and never
-// from a request.
+// changes only what is inside that folder, as that user could. A file that it has opened there
+// stays usable until it is closed. A node takes the Scope from the Member of the connection, and
+// never from a request.
 type Scope struct {
 	Member string // the machine's ID
 	Folder Ino

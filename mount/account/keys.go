@@ -46,9 +46,9 @@ func (u *User) OwnKeys(all []accesskey.Key) []accesskey.Key {
 	return slices.DeleteFunc(slices.Clone(all), func(k accesskey.Key) bool { return !u.Made(&k) })
 }
 
-// presentRights implements accesskey.Rights. The stored groups of a key count only if its user ID has
-// no account. A key that an administrator has made for another user needs her role too, since she
-// has seen its secret.
+// presentRights implements accesskey.Rights. The stored groups of a key count only if its user ID
+// has no account. A key that an administrator has made for another user needs her role too, since
+// she has seen its secret.
 func (s *Store) presentRights(ctx context.Context, k *accesskey.Key, current bool) error {
 	directory, issued := s.directory.Recent, s.issued.Recent
 	if current {

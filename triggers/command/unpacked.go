@@ -13,8 +13,8 @@ import (
 
 // An archive may have json.py, which an interpreter of the same call would load in place of its
 // library. Package overlay hides such a module from later calls. The call that unpacks it needs the
-// file, to copy or pack it, so it fails only if the module's interpreter opens it. The view does not
-// see /tmp. Only Python searches a folder without its script, so Python gets a guard for that.
+// file, to copy or pack it, so it fails only if the module's interpreter opens it. The view does
+// not see /tmp. Only Python searches a folder without its script, so Python gets a guard for that.
 
 // withPythonGuard adds sandboxinit.PythonGuard to an environment.
 func withPythonGuard(env []string) []string {

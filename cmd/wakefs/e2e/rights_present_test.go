@@ -11,8 +11,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// The kernel judges what the user may read on the node's mount. Root on the token's machine must get
-// the same.
+// The kernel judges what the user may read on the node's mount. Root on the token's machine must
+// get the same.
 func TestFolderTokenReadsAsItsUser(t *testing.T) {
 	n := startNode(t, "--disks", "1", "--listen", testkit.Addr(t))
 	n.ok("user", "add", "bob", "--uid", fmt.Sprint(labUID), "--group", "team:500", "--no-password")

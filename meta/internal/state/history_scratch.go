@@ -56,10 +56,11 @@ func (t *txn) worthRecording(n *inode) (bool, error) {
 	return true, nil
 }
 
-// isTransient reports whether a content is one of many that a process makes. A delivery is not, while
-// it waits for a function that may consume it (outcome_lost.go).
+// isTransient reports whether a content is one of many that a process makes. A delivery is not,
+// while it waits for a function that may consume it (outcome_lost.go).
 func (t *txn) isTransient(n *inode) (transient bool, err error) {
-	if transient = t.isScratch(n); !transient {
+	transient = t.isScratch(n)
+	if !transient {
 		transient, err = t.isRewrittenAgain(n)
 	}
 	if !transient || err != nil || n.Arrived == 0 || t.replay || !t.events.wants(fs.EventReady) {

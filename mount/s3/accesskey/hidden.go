@@ -8,8 +8,8 @@ import (
 )
 
 // Releases 0.6.0 to 0.10.0 stored a suspended key under an ID that no client can guess: its own,
-// this mark, and a random text. No valid ID has a space. The mark means nothing to this release, but
-// stays for the nodes of 0.10.0.
+// this mark, and a random text. No valid ID has a space. The mark means nothing to this release,
+// but stays for the nodes of 0.10.0.
 const suspendedMark = " suspended "
 
 // MarshalJSON returns the stored form of the keys.

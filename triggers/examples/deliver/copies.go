@@ -36,8 +36,9 @@ func versionsOf(e wake.Event) string { return State + "/waiting/" + hashOf(e.Pat
 
 func copyOf(e wake.Event) string { return fmt.Sprintf("%s/%020d", versionsOf(e), e.Time.UnixNano()) }
 
-// markOf returns the path of a folder with a symbolic link to each waiting copy of a file's content.
-// A file has several if it is renamed or linked while it waits, and the server gets only one.
+// markOf returns the path of a folder with a symbolic link to each waiting copy of a file's
+// content. A file has several if it is renamed or linked while it waits, and the server gets only
+// one.
 func markOf(file wake.FileInfo) string {
 	return fmt.Sprintf("%s/files/%d-%d", State, file.Ino(), file.DataVersion())
 }

@@ -28,7 +28,8 @@ var (
 	jsonKey     = regexp.MustCompile(`^[a-z_]+$`)
 )
 
-// isBookkeeping reports whether a file has nothing but a few counters, checksums and names of files.
+// isBookkeeping reports whether a file has nothing but a few counters, checksums and names of
+// files.
 func (f *File) isBookkeeping() bool {
 	a, err := f.h.spec.GetAttr(f.h.ctx, f.f.Ino())
 	if err != nil {

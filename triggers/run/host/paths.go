@@ -283,8 +283,8 @@ func (h *Host) SetAttr(name string, ch wake.Change) error {
 	return nil
 }
 
-// touchesMarker reports whether a program sets the time of an empty file from before the call to the
-// present. As on a mount, that file then arrives again.
+// touchesMarker reports whether a program sets the time of an empty file from before the call to
+// the present. As on a mount, that file then arrives again.
 func (h *Host) touchesMarker(name string, a *fs.Attr, to time.Time) bool {
 	p, out := h.inputs.program, h.outputs.byIno[a.Ino]
 	isMarker := a.IsRegular() && a.Size == 0 && (out == nil || !out.isChanged) && !h.isEventFile(name)

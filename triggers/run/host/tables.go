@@ -13,8 +13,8 @@ import (
 // The permissions of the state itself limit no result. But a file there may have the text of
 // earlier inputs, as a table or a copy of the previous delivery has. So such a file remembers the
 // closed files that have gone into it, and these limit the results of each call that reads it. A
-// counter or a list of handled files (bookkeeping.go) does not close the results that are named after
-// the call's files, or one private file would close them to all later senders.
+// counter or a list of handled files (bookkeeping.go) does not close the results that are named
+// after the call's files, or one private file would close them to all later senders.
 
 // sourcesXattr has the origins that have gone into a file of the state.
 const sourcesXattr = "user.wakefs.sources"
@@ -82,8 +82,8 @@ func (h *Host) storedSources(from acl.Source, ino fs.Ino) ([]byte, error) {
 	return value, err
 }
 
-// sourcesFromState returns the earlier inputs that limit the readers of an output. There are none if
-// the function itself has named other sources.
+// sourcesFromState returns the earlier inputs that limit the readers of an output. There are none
+// if the function itself has named other sources.
 func (h *Host) sourcesFromState(out *output) closedFiles {
 	isResult := func(name string) bool { return !h.inState(name) }
 	isExport := func(name string) bool { return isResult(name) && !h.isEventFile(name) && !h.isOwnResult(name) }

@@ -117,8 +117,8 @@ func (s *shellScript) visit(node syntax.Node) bool {
 	return true
 }
 
-// conditions returns the branches of if and case, and the right sides of && and ||, that visit is in
-// at a node.
+// conditions returns the branches of if and case, and the right sides of && and ||, that visit is
+// in at a node.
 func (s *shellScript) conditions(at syntax.Node) []syntax.Node {
 	return slices.DeleteFunc(slices.Clone(s.open), func(node syntax.Node) bool {
 		switch node := node.(type) {
