@@ -113,7 +113,7 @@ func TestStateCarriesNoPrivateTextIntoAResult(t *testing.T) {
 	n.script("chmod 755 .")
 	n.wrapEach(map[string]string{
 		"changes": `cat previous "$1" >"$2/$(basename "$1")"; sort "$1" >previous`,
-		"seen": `s=$(sha256sum <"$1"); grep -qsF "$s" seen.txt || cp "$1" "$2/"; echo "$s" >>seen.txt`,
+		"seen":    `s=$(sha256sum <"$1"); grep -qsF "$s" seen.txt || cp "$1" "$2/"; echo "$s" >>seen.txt`,
 		"count":   `n=$(($(cat counter || echo 0) + 1)); echo $n >counter; cat counter "$1" >"$2/$(basename "$1")"`,
 	})
 	n.eachThenWait("umask 077; echo salary >in/a; chown 1001 in/a", "echo lunch >in/b")
