@@ -49,9 +49,11 @@ func (l *letter) kind() string {
 	return strings.Split(l.content, "-")[0]
 }
 
-// receipt names the file in which a function notes each of its successes with a letter. The file is
+// receipt names the file in which a function notes each of its successes with a letter. It is a log
 // in the function's state, so the call has no effects that add up, and each link gets its own call.
-func receipt(role, content, name string) string { return "/state/" + role + "/" + content + "-" + name }
+func receipt(role, content, name string) string {
+	return "/state/" + role + "/" + content + "-" + name + ".log"
+}
 
 type desk struct {
 	*workshop

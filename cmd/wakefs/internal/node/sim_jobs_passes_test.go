@@ -143,7 +143,7 @@ func enterInLedger(rng *rand.Rand, c *wake.Context, e wake.Event) error {
 	role := roleOf(c.Trigger())
 	err = errors.Join(
 		addLine(c, ledgerOf(role, e.Path), "once"), c.WriteFile(copyOf(role, e.Path), content),
-		addLine(c, "/state/"+c.Trigger()+"/order", e.Name),
+		addLine(c, "/state/"+c.Trigger()+"/order.log", e.Name),
 	)
 	if role == "mark" {
 		err = errors.Join(err, c.WriteFile("/stage/"+e.Name, content))
@@ -162,7 +162,7 @@ func addLine(c *wake.Context, name, line string) error {
 
 // orderOf returns the names of the files that a function has handled, from its state.
 func (w *workshop) orderOf(role string) []string {
-	order, _ := w.read("/state/" + w.nameOf(role) + "/order")
+	order, _ := w.read("/state/" + w.nameOf(role) + "/order.log")
 	return strings.Fields(order)
 }
 

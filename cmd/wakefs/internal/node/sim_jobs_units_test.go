@@ -119,10 +119,10 @@ func report(rng *rand.Rand, c *wake.Context, e wake.Event) error {
 }
 
 // resultsPath returns where a function notes its calls for a shipment. "pairs" stands for a
-// converter, which runs again for each part, so its notes are in its state and do not add up.
+// converter, which runs again for each part, so it logs in its state, which does not add up.
 func resultsPath(function, shipment string) string {
 	if roleOf(function) == "pairs" {
-		return "/state/" + function + "/" + shipment
+		return "/state/" + function + "/" + shipment + ".log"
 	}
 	return "/results/" + shipment
 }

@@ -195,7 +195,7 @@ func logResults(rng *rand.Rand, c *wake.Context, delivery string, count int) err
 		}
 		dawdle(rng)
 	}
-	return addLine(c, "/state/"+c.Trigger()+"/"+delivery, line)
+	return addLine(c, "/state/"+c.Trigger()+"/"+delivery+".log", line)
 }
 
 // sendVersions sends a delivery several times, at last without a bad part, and then asks for it.
@@ -277,7 +277,7 @@ func (w *workshop) repeatStages(rng *rand.Rand, sources map[string]string) {
 func (w *workshop) judgeSummaries(delivery string, sent []consignment) {
 	last := sent[len(sent)-1]
 	for _, function := range []string{"sum", "gather"} {
-		log, _ := w.read("/state/" + function + "/" + delivery)
+		log, _ := w.read("/state/" + function + "/" + delivery + ".log")
 		lines := strings.Split(strings.TrimSuffix(log, "\n"), "\n")
 		for _, line := range lines {
 			if !slices.ContainsFunc(sent, func(x consignment) bool { return x.failsAt == "none" && x.summary() == line }) {
@@ -292,7 +292,7 @@ func (w *workshop) judgeSummaries(delivery string, sent []consignment) {
 
 func (w *workshop) judgePeek(delivery string, sent []consignment) {
 	last := sent[len(sent)-1]
-	if got, asked := w.read("/state/peek/" + delivery); asked && got != fmt.Sprint(last.version, " \n") {
+	if got, asked := w.read("/state/peek/" + delivery + ".log"); asked && got != fmt.Sprint(last.version, " \n") {
 		w.fatalf("peek has read version %q of %s after %v", got, delivery, sent)
 	}
 }
