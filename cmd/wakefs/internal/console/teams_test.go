@@ -2,6 +2,8 @@ package console_test
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -28,15 +30,26 @@ func newOffice(t *testing.T) *office {
 	return &office{w, add("ada", adaID, "office"), add("bob", bobID, "office"), add("eve", eveID, "")}
 }
 
-// run runs each part as a subtest, on the same node.
+// run runs each part as a subtest, on the same node, and always in the same order.
 func (o *office) run(parts map[string]func(*office)) {
 	top := o.t
-	for name, part := range parts {
+	for _, name := range slices.Sorted(maps.Keys(parts)) {
 		top.Run(name, func(t *testing.T) {
 			o.t = t
-			part(o)
+			parts[name](o)
 		})
 		o.t = top
+		o.removeNewMembers()
+	}
+}
+
+// removeNewMembers takes the users that a part has added out of their groups, so that no later part
+// shares a folder with them.
+func (o *office) removeNewMembers() {
+	for _, u := range ask[[]admin.User](o.world, "user.list", nil) {
+		if u.UID != adaID && u.UID != bobID && len(u.Groups) > 0 {
+			ask[admin.User](o.world, "user.set", map[string]any{"name": u.Name, "groups": []string{}})
+		}
 	}
 }
 
