@@ -148,9 +148,13 @@ func (e *Event) IsNamed() bool { return e.Pass != 0 && e.Selector != ByRule }
 
 // Supersedes reports whether an event can stand for an earlier one that is still settling. That
 // must hide no name from the function: neither another hard link, nor the old path of a rename. A
-// change of attributes does not stand for a new content.
+// change of attributes does not stand for a new content. A change and the event of a pass leave
+// each other alone, since the former may be skipped as a repetition, and the latter canceled.
 func (e *Event) Supersedes(earlier *Event) bool {
 	if e.Type == EventAttrib && earlier.Type&(EventArrive|EventClose) != 0 {
+		return false
+	}
+	if (e.Pass == 0) != (earlier.Pass == 0) {
 		return false
 	}
 	if earlier.Type == EventRename {

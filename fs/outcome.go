@@ -1,6 +1,9 @@
 package fs
 
-import "fmt"
+import (
+	"context"
+	"fmt"
+)
 
 // When an arrival ends for good and its file still exists, the same Tx records how. These records,
 // the queue and the rules together say what has become of each file; see
@@ -135,3 +138,10 @@ const RejectionsToAlarm = 3
 // NotProcessed is the reason for which the call for a failure rejects its file, unless it has one.
 // The file's readers see it, so it has nothing of the error.
 const NotProcessed = "it could not be processed; the owner of the function can see why"
+
+// StandsForPass reports whether a waiting arrival makes the event of a pass for its file needless.
+// It does not if it may be skipped as a repetition, which the event of a pass never is.
+func StandsForPass(ctx context.Context, queue Invocations, trigger string, id InvocationID) (bool, error) {
+	rep, err := queue.Repetition(ctx, trigger, id, true)
+	return err == nil && rep.Call == 0, err
+}

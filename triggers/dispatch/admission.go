@@ -242,6 +242,14 @@ func (d *Dispatcher) addOvertaken(
 			}
 
 			v := admit.Verdict{Inv: &earlier, Ready: err == nil && admit.IsUnderReady(spec, &earlier.Event)}
+			replaces, err := gate.Replaces(c.ctx, d.o.Meta, admitted[i].ID, &earlier)
+			if err != nil {
+				return nil, err
+			}
+			if !replaces {
+				continue
+			}
+
 			earlier.ID = id // the scheduler must forget it, even if it has ended
 			if v.Ready {
 				if err := v.Look(c.ctx, d.o.Meta, c.trigger.Owner); err != nil {

@@ -102,10 +102,11 @@ func (ev *txEvents) folderFor(w *subscriber, e *fs.Event) string {
 }
 
 // enqueueFolder queues the arrival of a quiet folder in place of that of its file. It returns the
-// invocation, or 0 if the folder needs none. A pass replaces no arrival, since it may be canceled.
+// invocation, or 0 if the folder needs none. That is so for a pass if an arrival of the folder is
+// settling, unless that may be skipped as a repetition.
 func (ev *txEvents) enqueueFolder(w *subscriber, folder string, op *fs.Enqueue) (fs.InvocationID, error) {
 	if op.Event.Pass != 0 {
-		if waiting, err := ev.queue.settlingAt(w.name, folder); waiting != nil || err != nil {
+		if stands, err := ev.hasStandIn(w, folder); stands || err != nil {
 			return 0, err
 		}
 	}
@@ -127,6 +128,16 @@ func (ev *txEvents) enqueueFolder(w *subscriber, folder string, op *fs.Enqueue) 
 		return 0, err
 	}
 	return id, nil
+}
+
+// hasStandIn reports whether an arrival of a folder is settling that will get a call.
+func (ev *txEvents) hasStandIn(w *subscriber, folder string) (bool, error) {
+	waiting, err := ev.queue.settlingAt(w.name, folder)
+	if waiting == nil || err != nil {
+		return false, err
+	}
+	rep, err := RepetitionOf(ev.v, w.name, waiting.ID, true)
+	return rep.Call == 0, err
 }
 
 func selectsFolders(g glob) bool { return strings.HasSuffix(g.pattern, "/") }

@@ -306,8 +306,11 @@ func (v *Verdict) successor(
 	}
 
 	for i := range behind {
-		if gate.Supersedes(&behind[i], v.Inv) {
-			return behind[i].ID, nil
+		if !gate.Supersedes(&behind[i], v.Inv) {
+			continue
+		}
+		if replaces, err := gate.Replaces(ctx, m, behind[i].ID, v.Inv); replaces || err != nil {
+			return behind[i].ID, err
 		}
 	}
 	if v.File.Untouched(&v.Inv.Event) && v.File.Obstacle == nil && !v.Past.ForFile {

@@ -1,6 +1,7 @@
 package passes
 
 import (
+	"cmp"
 	"context"
 	"hash/maphash"
 
@@ -32,15 +33,31 @@ func fileOf(e *fs.Event) file {
 	return f
 }
 
-// waitingFiles returns the files that have a waiting arrival.
+// waitingFiles returns the files that have a waiting arrival which stands for the event of a pass.
 func waitingFiles(ctx context.Context, m fs.Meta, trigger string) (map[file]bool, error) {
 	files := make(map[file]bool)
-	err := registry.EachWaiting(ctx, m, trigger, 0, func(inv *fs.Invocation) {
-		if inv.Event.Type == fs.EventArrive {
-			files[fileOf(&inv.Event)] = true
+	err := EachStandIn(ctx, m, trigger, func(e *fs.Event) {
+		if e.Type == fs.EventArrive {
+			files[fileOf(e)] = true
 		}
 	})
 	return files, err
+}
+
+// EachStandIn visits the waiting events of a function, without the arrivals for which
+// fs.StandsForPass is false.
+func EachStandIn(ctx context.Context, m fs.Meta, trigger string, visit func(*fs.Event)) error {
+	var failed error
+	err := registry.EachWaiting(ctx, m, trigger, 0, func(inv *fs.Invocation) {
+		stands := failed == nil
+		if stands && inv.Event.Type == fs.EventArrive && inv.Event.Pass == 0 {
+			stands, failed = fs.StandsForPass(ctx, m, trigger, inv.ID)
+		}
+		if stands {
+			visit(&inv.Event)
+		}
+	})
+	return cmp.Or(err, failed)
 }
 
 // update reads what has been queued since its last call.
@@ -62,7 +79,7 @@ func (x *arrivals) update(ctx context.Context, m fs.Meta, trigger string) error 
 	return err
 }
 
-// of returns the arrival that waits or runs for the file of an event, or 0.
+// of returns the arrival that waits or runs in place of the event of a pass, or 0.
 func (x *arrivals) of(ctx context.Context, m fs.Meta, e *fs.Event) (fs.InvocationID, error) {
 	id := x.newest[maphash.String(pathSeed, e.Path)]
 	if id == 0 {
@@ -72,6 +89,9 @@ func (x *arrivals) of(ctx context.Context, m fs.Meta, e *fs.Event) (fs.Invocatio
 	inv, err := m.Invocation(ctx, id)
 	if err != nil || inv.Dead || inv.Event.Path != e.Path || fileOf(&inv.Event) != fileOf(e) {
 		return 0, registry.IgnoreGone(err)
+	}
+	if stands, err := fs.StandsForPass(ctx, m, inv.Trigger, id); !stands {
+		return 0, err
 	}
 	return id, nil
 }

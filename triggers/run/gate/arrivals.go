@@ -21,6 +21,14 @@ func Supersedes(later, earlier *fs.Invocation) bool {
 	return sameFile && later.ID > earlier.ID && earlier.Event.Type == fs.EventArrive && isForeignArrival(later)
 }
 
+// Replaces reports whether a later invocation, which Supersedes an arrival, can take its place now.
+func Replaces(ctx context.Context, queue fs.Invocations, later fs.InvocationID, earlier *fs.Invocation) (bool, error) {
+	if earlier.Event.Pass == 0 {
+		return true, nil
+	}
+	return fs.StandsForPass(ctx, queue, earlier.Trigger, later)
+}
+
 func isForeignArrival(inv *fs.Invocation) bool {
 	return inv.Event.Type == fs.EventArrive && !SelfCaused(inv)
 }
@@ -61,6 +69,9 @@ func (x *Arrivals) Later(ctx context.Context, queue fs.Invocations, inv *fs.Invo
 		return 0, nil
 	}
 	if err != nil || !Supersedes(&later, inv) {
+		return 0, err
+	}
+	if replaces, err := Replaces(ctx, queue, id, inv); !replaces {
 		return 0, err
 	}
 	return id, nil

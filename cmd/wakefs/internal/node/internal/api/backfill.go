@@ -220,20 +220,12 @@ func keyOf(e *fs.Event) eventKey {
 	return eventKey{e.Type, e.Ino, e.Path}
 }
 
-// waitingEvents returns the events that the trigger has yet to handle.
+// waitingEvents returns the events that the trigger has yet to handle, and that a run need not
+// queue again.
 func (h *triggerHandlers) waitingEvents(ctx context.Context, t *fs.Trigger) (map[eventKey]bool, error) {
 	set := make(map[eventKey]bool)
-	for after := fs.InvocationID(0); t.Stats.Backlog > 0; {
-		page, err := h.session.Waiting(ctx, t.Name, after, runPage, false)
-		if err != nil || len(page) == 0 {
-			return set, err
-		}
-		for i := range page {
-			after = page[i].ID
-			set[keyOf(&page[i].Event)] = true
-		}
-	}
-	return set, nil
+	err := passes.EachStandIn(ctx, h.session, t.Name, func(e *fs.Event) { set[keyOf(e)] = true })
+	return set, err
 }
 
 // runPage is how many records are read, or paths reported, at once.
