@@ -13,6 +13,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/wakefs/wakefs/triggers/command/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/command/terminal"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -20,7 +21,8 @@ import (
 
 // No observer sees every write that a sandbox refuses, so this file guards the loss itself. A
 // command line fails if it removes its file and saves nothing of it, unless it is a filter. A
-// result may be a mere receipt, so it also fails if it removes its file after a refused write.
+// result may be a mere receipt, so it also fails if it removes its file after a refused write or
+// connection.
 //
 // Moving a file into the sandbox's /tmp is a copy and a removal. The transaction would keep the
 // removal and not the copy. So any command fails if /tmp ends up with a file that it has removed.
@@ -131,11 +133,12 @@ func (p *Process) checkLoss() error {
 
 	isSent := p.relay.hasSent.Load() || p.hasPrinted && t.savesOutput
 	isSaved := l.hasResult || l.wasRead && isSent
+	isOffline := !p.relay.hasSent.Load() && !t.isFilter && !slices.Contains(t.Without, terminal.Network)
 	switch {
 	case p.relay.hasMissed.Load() && !p.relay.hasSent.Load():
 		return errUnsentInput(l.path)
-	case p.complaints.lacksNetwork && !p.relay.hasSent.Load() && !t.isFilter:
-		return errRemovesOffline(l.path)
+	case isOffline && p.result.Connecting == sandboxinit.FailedAttempt:
+		return errRemovesOffline(l.path, t.inImage)
 	case l.stored != "" && (isSaved || t.isFilter):
 		return nil
 	case l.stored != "":
@@ -146,6 +149,8 @@ func (p *Process) checkLoss() error {
 		return errRemovesInput(l.path)
 	case isSaved && l.suspect != "":
 		return errLosesInput(l.path, l.suspect)
+	case isOffline && p.result.Connecting == sandboxinit.UnknownAttempt:
+		return errRemovesUnwatched(l.path, t.inImage)
 	}
 	return nil
 }

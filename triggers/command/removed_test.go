@@ -97,3 +97,45 @@ func TestCallThatMissesItsServerKeepsItsFile(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestCallThatIsKeptFromTheNetworkKeepsItsFile(t *testing.T) {
+	t.Parallel()
+	const ok, offline = "<nil>", "kept it from the network"
+	const ownServer = `s = socket(); s.bind(("127.0.0.1", 8080)); socket().connect_ex(s.getsockname()); s.listen(); ` +
+		`create_connection(s.getsockname()); s.accept()`
+	for _, tt := range []struct {
+		python, record string
+		loopback       bool
+		want           string
+	}{
+		{`socket(AF_UNIX)`, "", false, ok},
+		{`socket()`, "", false, offline},
+		{`socket(AF_INET6)`, "", false, offline},
+		{`getaddrinfo("erp.example", 80)`, "", false, offline},
+		{`socket()`, `without "network"`, false, ok},
+		{`socket()`, "", true, ok},
+		{`socket(AF_INET, SOCK_DGRAM)`, "", true, offline},
+		{`getaddrinfo("erp.example", 80)`, "", true, offline},
+		{`create_connection(("192.0.2.1", 80))`, "", true, offline},
+		{`create_connection(("localhost", 8080))`, "", true, offline},
+		{ownServer, "", true, ok},
+	} {
+		w := newWorld(t, map[string]string{"/in/a": "text"})
+		w.launcher.Policy.Loopback = true
+		w.call.Host = sourcelessHost{testhost.Of(w.Host)}
+		script := "set +e; python3 -c 'from socket import *; " + tt.python + "' 2>/dev/null; wc /in/a >/out/receipt; rm /in/a"
+		spec := w.commandLine(tt.record, script, "/in")
+		spec.From, spec.Results, spec.Loopback = []string{"/in/a"}, "/out", tt.loopback
+
+		if _, _, err := w.run(spec); !strings.Contains(fmt.Sprint(err), tt.want) {
+			t.Errorf("%s, loopback %v: %v", tt.python, tt.loopback, err)
+		}
+	}
+}
+
+func TestRefusedSocketCountsForOneCall(t *testing.T) {
+	t.Parallel()
+	w := keptWorld(t, map[string]string{"/in/a": "text"})
+	w.ok(w.handling("python3 -c 'import socket; socket.socket()' 2>/dev/null; wc /in/a >/out/n", "/in/a"))
+	w.ok(w.handling("gzip /in/a", "/in/a"))
+}

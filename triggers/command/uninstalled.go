@@ -53,10 +53,6 @@ var (
 	complaintHints = [][]byte{[]byte("not found"), []byte("shared libraries"), []byte("symbol lookup")}
 )
 
-// noSocket has the C library's words for a socket that the sandbox refuses, and for a name that it
-// cannot resolve. The kernel refuses such a socket without the node hearing of it.
-var noSocket = [][]byte{[]byte("ddress family not supported"), []byte("failure in name resolution"), []byte("Could not resolve host")}
-
 // maxComplaint is how many bytes of a line are kept for the next piece of output.
 const maxComplaint = 200
 
@@ -64,8 +60,6 @@ const maxComplaint = 200
 type complaints struct {
 	tail []byte
 	err  error
-	// lacksNetwork says that a program has complained of a connection that the sandbox refused.
-	lacksNetwork bool
 }
 
 func (c *complaints) scan(t *typed, output []byte) {
@@ -75,7 +69,6 @@ func (c *complaints) scan(t *typed, output []byte) {
 
 	text := slices.Concat(c.tail, output)
 	c.tail = text[max(bytes.LastIndexByte(text, '\n')+1, len(text)-maxComplaint):]
-	c.lacksNetwork = c.lacksNetwork || slices.ContainsFunc(noSocket, func(hint []byte) bool { return bytes.Contains(text, hint) })
 	if !slices.ContainsFunc(complaintHints, func(hint []byte) bool { return bytes.Contains(text, hint) }) {
 		return
 	}

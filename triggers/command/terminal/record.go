@@ -71,7 +71,7 @@ type Record struct {
 	Stamps   []Stamp
 
 	// The records of release 0.9.0 and earlier lack these.
-	Without       []string  // paths of the machine that the command can do without
+	Without       []string  // paths of the machine that the command can do without, and Network
 	InPlace       bool      // the command has the two folders at CurrentPath and HomePath
 	Pinned        []string  // the names in a current folder of wakefs for which it gets its own files
 	Users, Groups []Account // those that the command names
@@ -79,6 +79,9 @@ type Record struct {
 	Own     []string // globs for paths that only the command itself writes; see Owns
 	Entries []Entry
 }
+
+// Network stands for the network in Record.Without.
+const Network = "network"
 
 // An Account is a user or a group of the terminal's machine.
 type Account struct {

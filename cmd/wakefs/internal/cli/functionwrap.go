@@ -33,7 +33,7 @@ func commandFlags(o *wrap.Options) *pflag.FlagSet {
 	f.StringArrayVar(&o.With, "with", nil, "a further file or folder of this machine that the command reads, such as ~/.gitconfig")
 	f.StringArrayVar(&o.Without, "without", nil, "a name or glob in this folder or your home folder, or another path, that the command does without")
 	f.StringArrayVar(&o.WithoutEnv, "without-env", nil, "a variable of this terminal that the command reads and does not need")
-	f.BoolVar(&o.WithoutNetwork, "without-network", false, "the command does not need the network that its script mentions")
+	f.BoolVar(&o.WithoutNetwork, "without-network", false, "the command needs no network, although it mentions or probes one")
 	f.IntVar(&o.Attempts, "attempts", 0, "how often a failing call is tried, as in //wake:attempts")
 	f.StringVar(&o.Home, "home", "lasting", "whether the command's home folder is lasting or temporary")
 	f.StringVar(&o.Done, "done", "", "the folder in wakefs to which a handled file moves")

@@ -104,6 +104,9 @@ func (b *builder) addWithout() error {
 		return usagef("--home %s: write lasting or temporary", ShellWord(b.o.Home))
 	}
 
+	if b.o.WithoutNetwork {
+		b.record.Without = append(b.record.Without, terminal.Network)
+	}
 	for _, word := range b.o.Without {
 		local, err := b.locate(word)
 		if err != nil {

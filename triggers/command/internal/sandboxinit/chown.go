@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"unsafe"
 
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
@@ -15,8 +14,7 @@ import (
 
 // The user namespace of an ordinary user has one user and one group. The kernel fails a chown to
 // any other with EINVAL, and the view does not hear of it. So the init process takes over these
-// calls, as in seccomp_unotify(2), and passes them on as an extended attribute. Only calls that
-// would fail anyway can thus meet EINTR.
+// calls, and passes them on as an extended attribute.
 
 // OwnerXattr is that attribute. Its value is "UID GID", with NoID for one that stays.
 const (
@@ -35,10 +33,8 @@ var chownCalls = append(archChownCalls,
 	chownCall{number: unix.SYS_FCHOWN, fd: 0, name: -1, uid: 1, flag: -1},
 	chownCall{number: unix.SYS_FCHOWNAT, fd: 0, name: 1, uid: 2, flag: 4})
 
-// forwardChown takes over the calls of this thread, and of its programs, for other IDs than own.
-func forwardChown(own uint32) error {
-	allow := bpf.RetConstant{Val: unix.SECCOMP_RET_ALLOW}
-	var rules []bpf.Instruction
+// chownRules pass on the calls for other IDs than own. They precede the filter.
+func chownRules(own uint32) (rules []bpf.Instruction) {
 	for _, c := range chownCalls {
 		rules = append(rules, bpf.JumpIf{Cond: bpf.JumpEqual, Val: c.number, SkipFalse: 9})
 		for _, id := range []int{c.uid, c.uid + 1} {
@@ -47,45 +43,9 @@ func forwardChown(own uint32) error {
 				bpf.JumpIf{Cond: bpf.JumpEqual, Val: NoID, SkipTrue: 1},
 				bpf.RetConstant{Val: unix.SECCOMP_RET_USER_NOTIF})
 		}
-		rules = append(rules, allow)
+		rules = append(rules, bpf.RetConstant{Val: unix.SECCOMP_RET_ALLOW})
 	}
-
-	listener, err := confine.Listen(append(rules, allow))
-	if err == nil {
-		go serveChown(listener)
-	}
-	return err
-}
-
-// A notification is struct seccomp_notif.
-type notification struct {
-	id              uint64
-	pid, _, call, _ uint32
-	_               uint64
-	args            [6]uint64
-}
-
-func serveChown(listener int) {
-	defer unix.Close(listener) // the calls then fail, instead of waiting for ever
-	ioctl := func(request uintptr, arg unsafe.Pointer) (errno unix.Errno) {
-		for errno = unix.EINTR; errno == unix.EINTR; {
-			_, _, errno = unix.Syscall(unix.SYS_IOCTL, uintptr(listener), request, uintptr(arg))
-		}
-		return errno
-	}
-
-	for errno := unix.Errno(0); errno == 0 || errno == unix.ENOENT; { // the latter: it was interrupted
-		var n notification
-		errno = ioctl(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n))
-		if errno == 0 {
-			result, _ := n.chown().(unix.Errno)
-			response := struct {
-				id, value    uint64
-				error, flags int32
-			}{id: n.id, error: -int32(result)}
-			errno = ioctl(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&response))
-		}
-	}
+	return rules
 }
 
 // chown carries out the call. Its error is a unix.Errno.

@@ -42,7 +42,7 @@ func withoutSpareThreads(start func() (pid int, err error)) (int, error) {
 
 // dropPrivileges confines the calling thread, which then starts the program. It reports whether
 // the kernel has Landlock.
-func dropPrivileges(p *Plan) (hasLandlock bool, err error) {
+func dropPrivileges(p *Plan, calls *supervisor) (hasLandlock bool, err error) {
 	var s steps
 	for resource, limit := range map[int]uint64{
 		unix.RLIMIT_CORE: 0, unix.RLIMIT_MSGQUEUE: 0, unix.RLIMIT_NOFILE: MaxDescriptors,
@@ -80,7 +80,7 @@ func dropPrivileges(p *Plan) (hasLandlock bool, err error) {
 		hasLandlock, err = landlock()
 		return err
 	})
-	s.do("enable seccomp", func() error { return confine.Seccomp(append(containerRules(p), filter(p.Network.Loopback)...), 0) })
+	s.do("enable seccomp", func() error { return calls.install(p) })
 	return hasLandlock, s.err
 }
 

@@ -49,6 +49,7 @@ type runner struct {
 	traits   Message  // its Landlock, LowPIDs and Unwatched hold for every job
 	pristine *residue // nil if it cannot be read
 	warm     warmStart
+	calls    supervisor
 	view     uint64 // its device
 }
 
@@ -69,11 +70,8 @@ func (r *runner) build() (err error) {
 	if err := r.plan.Network.build(); err != nil {
 		return err
 	}
-	if r.traits.Landlock, err = dropPrivileges(&r.plan); err != nil {
+	if r.traits.Landlock, err = dropPrivileges(&r.plan, &r.calls); err != nil {
 		return err
-	}
-	if r.plan.UserNS && r.plan.Image == nil {
-		_ = forwardChown(uint32(r.plan.UID)) // below another listener, chown reports EINVAL itself
 	}
 	r.pristine = readResidue()
 	return nil
@@ -98,7 +96,7 @@ func (r *runner) serve() bool {
 
 	result := r.traits
 	result.fail(r.run(fds[0], fds[1:], &result))
-	result.Done, result.CPU = true, r.cpu()
+	result.Done, result.CPU, result.Connecting = true, r.cpu(), r.calls.attemptToConnect()
 	return result.send() == nil
 }
 

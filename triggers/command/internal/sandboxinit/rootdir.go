@@ -109,7 +109,8 @@ func buildRoot(p *Plan, lacks *Message) (view uint64, err error) {
 	}
 	b.do("create "+PythonGuard, func() error { return os.Mkdir(newRoot+PythonGuard, 0o755) })
 	if p.Network.Loopback {
-		files["/etc/nsswitch.conf"] = "hosts: files\n" // there is no DNS
+		// There is no DNS, but the refused socket shows that a program has looked for another server.
+		files["/etc/nsswitch.conf"] = "hosts: files dns\n"
 	}
 	for name, text := range files {
 		if _, shown := b.trees[name]; !shown {

@@ -111,8 +111,17 @@ func containerRules(p *Plan) (rules []bpf.Instruction) {
 		confine.LoadNumber())
 }
 
-// filter returns the seccomp program. It allows Unix sockets, and TCP over IPv4 if tcp is set.
-func filter(tcp bool) []bpf.Instruction {
+// socketError returns the error for an internet socket that a program may not have.
+func socketError(tcp bool, family uint32) unix.Errno {
+	if tcp && family == unix.AF_INET {
+		return unix.EPROTONOSUPPORT
+	}
+	return unix.EAFNOSUPPORT
+}
+
+// filter returns the seccomp program. It allows Unix sockets, and TCP over IPv4 if tcp is set. It
+// leaves the refusal of other internet sockets to the supervisor, if there is one.
+func filter(tcp, isSupervised bool) []bpf.Instruction {
 	allow := bpf.RetConstant{Val: unix.SECCOMP_RET_ALLOW}
 	fail := func(e unix.Errno) bpf.Instruction { return bpf.RetConstant{Val: unix.SECCOMP_RET_ERRNO | uint32(e)} }
 	var program []bpf.Instruction
@@ -121,6 +130,12 @@ func filter(tcp bool) []bpf.Instruction {
 			bpf.JumpIf{Cond: bpf.JumpEqual, Val: call, SkipFalse: 4},
 			confine.LoadArgument(0),
 			bpf.JumpIf{Cond: test, Val: value, SkipFalse: 1}, allow, fail(otherwise))
+	}
+	refuseSocket := func(family uint32) bpf.Instruction {
+		if isSupervised {
+			return bpf.RetConstant{Val: unix.SECCOMP_RET_USER_NOTIF}
+		}
+		return fail(socketError(tcp, family))
 	}
 	if tcp {
 		// Any other type or protocol could make the kernel load a module.
@@ -134,16 +149,17 @@ func filter(tcp bool) []bpf.Instruction {
 			confine.LoadArgument(2),
 			bpf.JumpIf{Cond: bpf.JumpEqual, Val: 0, SkipTrue: 1},
 			bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.IPPROTO_TCP, SkipFalse: 1},
-			allow, fail(unix.EPROTONOSUPPORT),
+			allow, refuseSocket(unix.AF_INET),
 			confine.LoadNumber())
 	}
 	// Without netlink, getifaddrs fails. ZeroMQ aborts unless the error is one that it knows from
 	// other sandboxes.
 	program = append(program,
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.SYS_SOCKET, SkipFalse: 4},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.SYS_SOCKET, SkipFalse: 8},
 		confine.LoadArgument(0),
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.AF_NETLINK, SkipFalse: 1},
-		fail(unix.EOPNOTSUPP),
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.AF_NETLINK, SkipFalse: 1}, fail(unix.EOPNOTSUPP),
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.AF_INET, SkipFalse: 1}, refuseSocket(unix.AF_INET),
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.AF_INET6, SkipFalse: 1}, refuseSocket(unix.AF_INET6),
 		confine.LoadNumber())
 	answer := func(call uint32, e unix.Errno) {
 		program = append(program, bpf.JumpIf{Cond: bpf.JumpEqual, Val: call, SkipFalse: 1}, fail(e))
