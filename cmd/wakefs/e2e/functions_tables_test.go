@@ -114,12 +114,16 @@ func TestStateCarriesNoPrivateTextIntoAResult(t *testing.T) {
 	n.wrapEach(map[string]string{
 		"changes": `cat previous "$1" >"$2/$(basename "$1")"; sort "$1" >previous`,
 		"seen":    `s=$(sha256sum <"$1"); grep -qsF "$s" seen.txt || cp "$1" "$2/"; echo "$s" >>seen.txt`,
+		"total":   `cat sum >"$2/$(basename "$1")"; echo $(($(cat sum) + $(wc -c <"$1"))) >sum`,
+		"senders": `cat list >"$2/$(basename "$1")"; echo "$(cat "$1")@example.org" >>list`,
 		"count":   `n=$(($(cat counter || echo 0) + 1)); echo $n >counter; cat counter "$1" >"$2/$(basename "$1")"`,
 	})
 	n.eachThenWait("umask 077; echo salary >in/a; chown 1001 in/a", "echo lunch >in/b")
 	n.expect("changes/b", "salary\nlunch\n")
+	n.expect("total/b", "7\n")
+	n.expect("senders/b", "salary@example.org\n")
 	n.expect("count/b", "2\nlunch\n")
-	n.wantReaders(1002, "count/b seen/b", "seen/a changes/a changes/b count/a")
+	n.wantReaders(1002, "count/b seen/b", "seen/a changes/a changes/b count/a total/b senders/b")
 }
 
 func TestExportOfTableInStateGainsNoReader(t *testing.T) {

@@ -154,8 +154,9 @@ func (f *File) noteRead() error {
 	}
 
 	if h.inState(f.name) {
-		a := f.trail.End()
-		h.noteTable(f.name, &a, a.HasXattr && f.isBookkeeping())
+		if a := f.trail.End(); a.HasXattr {
+			h.noteTable(f.name, &a, f.readBookkeeping())
+		}
 	} else if err := f.noteReaders(out); err != nil {
 		return err
 	}

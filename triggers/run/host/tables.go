@@ -25,14 +25,14 @@ const maxSourcesXattr = 16 << 10
 
 // A table is a file of the state that may have sourcesXattr.
 type table struct {
-	ino           fs.Ino
-	isBookkeeping bool
+	ino         fs.Ino
+	bookkeeping *bookkeeping // what the call has read there, if that may be such
 }
 
 // noteTable records that the call has read a file of its state, or has moved one out of it.
-func (h *Host) noteTable(name string, a *fs.Attr, isBookkeeping bool) {
-	if _, known := h.inputs.tables[name]; a.HasXattr && !h.isProgramCache(name) && !(known && isBookkeeping) {
-		put(&h.inputs.tables, name, table{a.Ino, isBookkeeping})
+func (h *Host) noteTable(name string, a *fs.Attr, read *bookkeeping) {
+	if _, known := h.inputs.tables[name]; !h.isProgramCache(name) && !(known && read != nil) {
+		put(&h.inputs.tables, name, table{a.Ino, read})
 	}
 }
 
@@ -47,7 +47,7 @@ func (h *Host) addMovedTables(outputs []*output) []*output {
 			continue
 		}
 
-		h.noteTable(m.from, &a, false)
+		h.noteTable(m.from, &a, nil)
 		if !slices.Contains(outputs, h.outputs.byIno[a.Ino]) {
 			outputs = append(outputs, &output{ino: a.Ino, paths: []string{m.to}, links: int(a.Nlink), hadXattr: true})
 		}
@@ -64,9 +64,11 @@ func (h *Host) readSourcesOfState() error {
 		if err != nil {
 			return err
 		}
-		for _, o := range h.decodeOrigins(value) {
+		origins := h.decodeOrigins(value)
+		isTable := len(origins) > 0 && !h.isProven(t.bookkeeping, name)
+		for _, o := range origins {
 			h.outputs.stateSources.add(o, name, false)
-			if !t.isBookkeeping {
+			if isTable {
 				h.outputs.tableSources.add(o, name, false)
 			}
 		}
