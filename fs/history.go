@@ -157,9 +157,6 @@ type Undo struct {
 	Replay bool
 	// Skip lists invocations whose events Again does not queue. It drops their dead letters.
 	Skip []InvocationID
-	// Lost lists those of them whose versions have been overwritten. Each gets a dead letter with
-	// StageLost.
-	Lost []InvocationID
 
 	// Piece, if not 0, takes back only about that many of the record's files and names, with an undo
 	// record of their own. OpResult.ID2 is UndoContinues until the last piece, and only then does
@@ -236,7 +233,7 @@ func (o *Undo) append(b []byte) []byte {
 	for _, ino := range o.Leave {
 		b = AppendUint(b, ino)
 	}
-	if !o.Replay && len(o.Skip)+len(o.Lost) == 0 && o.Piece == 0 {
+	if !o.Replay && len(o.Skip) == 0 && o.Piece == 0 {
 		return b
 	}
 
@@ -244,11 +241,8 @@ func (o *Undo) append(b []byte) []byte {
 	for _, id := range o.Skip {
 		b = AppendUint(b, id)
 	}
-	if o.Piece != 0 || len(o.Lost) > 0 {
+	if o.Piece != 0 {
 		b = AppendInt(b, int64(o.Piece))
-	}
-	if len(o.Lost) > 0 {
-		b = appendIDs(b, o.Lost)
 	}
 	return b
 }
@@ -263,7 +257,7 @@ func (o *Undo) decode(d *Decoder) {
 	for range d.Count() {
 		o.Skip = append(o.Skip, InvocationID(d.Uint()))
 	}
-	o.Piece, o.Lost = int(d.Int()), decodeIDs(d)
+	o.Piece = int(d.Int())
 }
 
 // Code implements Op.

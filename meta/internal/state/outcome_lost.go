@@ -541,7 +541,7 @@ func (t *txn) trashPathOf(inv *fs.Invocation) (string, error) {
 // queue look at each ID once.
 func (t *txn) addLostLetter(s *stats, letter *fs.Invocation) error {
 	letter.Trigger = s.name
-	if isKnown, err := t.hasLostLetter(s, letter); isKnown || err != nil {
+	if known, err := t.findLostLetter(s, letter, maxLettersTried); known != 0 || err != nil {
 		return err
 	}
 
@@ -552,24 +552,25 @@ func (t *txn) addLostLetter(s *stats, letter *fs.Invocation) error {
 	return t.accountFor(s, letter, letter.ID)
 }
 
-// maxLettersTried bounds the latest dead letters in which hasLostLetter looks.
+// maxLettersTried bounds the latest dead letters in which addLostLetter looks for the same version.
+// Several arrivals of a unit list one version of a part, and the part remembers only its last loss.
 const maxLettersTried = 64
 
-// hasLostLetter reports whether a version has its letter already. Several arrivals of a unit list
-// one version of a part, and the part remembers only its last loss.
-func (t *txn) hasLostLetter(s *stats, lost *fs.Invocation) (found bool, err error) {
+// findLostLetter returns the letter of a version among so many latest ones, or 0.
+func (t *txn) findLostLetter(s *stats, lost *fs.Invocation, left int) (found fs.InvocationID, err error) {
 	if s.Dead == 0 {
-		return false, nil
+		return 0, nil
 	}
 
-	left := maxLettersTried
 	err = scan(t.v, key1(nil, tagLetter, lost.ID), key1(nil, tagLetter, t.c.NextInvocation), true, func(k, v []byte) (bool, error) {
 		var letter fs.Invocation
 		err := parse(k, v, letter.Decode)
 		isSame := letter.Event.Ino == lost.Event.Ino && letter.Announced.Content == lost.Announced.Content
-		found = isSame && letter.Trigger == lost.Trigger && letter.Lost()
+		if isSame && letter.Trigger == lost.Trigger && letter.Lost() {
+			found = letter.ID
+		}
 		left--
-		return !found && left > 0, err
+		return found == 0 && left > 0, err
 	})
 	return found, err
 }

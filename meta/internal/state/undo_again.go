@@ -79,8 +79,6 @@ func (u *txUndo) queueAgain(h *Hold, op *fs.Undo, r *fs.OpResult) error {
 			id, err = u.replaceLetter(h.Letters+fs.InvocationID(i), skip)
 		} else if !skip {
 			id, err = u.queueAnew(trigger, c.Event, !op.Replay)
-		} else if slices.Contains(op.Lost, c.ID) {
-			err = u.keepAsLost(trigger, h, &c)
 		}
 		if err != nil {
 			return err
@@ -95,26 +93,6 @@ func (u *txUndo) queueAgain(h *Hold, op *fs.Undo, r *fs.OpResult) error {
 	h.Requeued = true
 	u.putHold(h, 1)
 	return nil
-}
-
-// keepAsLost implements fs.Undo.Lost. The record of the file is that of its later version, so only
-// a letter can show that this version has no results.
-func (u *txUndo) keepAsLost(trigger string, h *Hold, c *Call) error {
-	s, err := u.queue.ledgerFor(trigger)
-	if err != nil || s == nil {
-		return err
-	}
-
-	// The event's version is an upper bound for those that were announced.
-	letter := fs.Invocation{ID: c.ID, Event: Repeated(c.Event, false)}
-	letter.Announced = fs.Announced{Overwritten: c.Event.Version, Tx: h.Num, Whole: true}
-	where, err := u.whereIsVersion(&letter)
-	if err != nil {
-		return err
-	}
-	letter.Announced.Content = c.Event.Version
-	letter.Error = "this version was overwritten, and an undo has taken back its call; " + where
-	return u.storeLoss(s, &letter, true)
 }
 
 // presentPath returns the path for which an event is repeated: its own, unless its file has been

@@ -70,17 +70,26 @@ func (x *Inputs) Of(h *Hold, c *Call) (in InputNow, err error) {
 	}
 	n, err := getInode(x.r, e.Ino)
 	if err != nil || n.Nlink == 0 {
-		in.Replaced = atPath != 0
+		in.Replaced = hasLaterContent(nil, atPath, h, e)
 		return in, unlessNotFound(err)
 	}
 
-	// An undo brings Edited back, so the changes of the undone calls do not count.
-	in.Replaced = n.IsRegular() && n.Edited > h.Num && n.Overwritten > e.Version
+	in.Replaced = hasLaterContent(n, atPath, h, e)
 	in.Path = e.Path
 	if atPath != e.Ino {
 		in.Path, err = Path(x.r, e.Ino)
 	}
 	return in, err
+}
+
+// hasLaterContent is InputNow.Replaced for the file n of a record's event, which may be nil.
+// atPath is the inode at the event's path, or 0.
+func hasLaterContent(n *inode, atPath fs.Ino, h *Hold, e *fs.Event) bool {
+	if n == nil || n.Nlink == 0 {
+		return atPath != 0
+	}
+	// An undo brings Edited back, so the changes of the undone calls do not count.
+	return n.IsRegular() && n.Edited > h.Num && n.Overwritten > e.Version
 }
 
 // SparedPath returns the present path of an invocation's file, if its call has spared the file the

@@ -214,7 +214,7 @@ func (x *repeater) queueEvents(trigger string, h *state.Hold) error {
 	var paths []string
 	for i := range h.Calls {
 		c := &h.Calls[i]
-		path, isQueued, err := x.judge(trigger, h, c, &op)
+		path, isQueued, err := x.judge(trigger, h, c)
 		if err != nil {
 			return err
 		}
@@ -240,8 +240,8 @@ func (x *repeater) queueEvents(trigger string, h *state.Hold) error {
 }
 
 // judge reports whether the record of an invocation queues its event, and for which path. It notes
-// the files whose results do not return, and adds to op.Lost.
-func (x *repeater) judge(trigger string, h *state.Hold, c *state.Call, op *fs.Undo) (path string, isQueued bool, err error) {
+// the files whose results do not return.
+func (x *repeater) judge(trigger string, h *state.Hold, c *state.Call) (path string, isQueued bool, err error) {
 	e := &c.Event
 	if x.undone[causeOf(e)] { // if that call runs again, it causes the event again
 		return "", false, nil
@@ -269,7 +269,6 @@ func (x *repeater) judge(trigger string, h *state.Hold, c *state.Call, op *fs.Un
 		x.p.Unselected++
 	case in.Replaced && x.inputs.AddsUp():
 		x.noteRerun(e.Path, SkippedOverwritten)
-		op.Lost = append(op.Lost, c.ID)
 	case in.Followed, isDeleted && in.Replaced:
 	case isDeleted:
 		x.noteRerun(e.Path, SkippedDeleted)

@@ -245,3 +245,33 @@ func TestOverwrittenVersionNeedsAPerson(t *testing.T) {
 		expect(t, "the states after the drop", o.states(), "a:done")
 	}
 }
+
+func TestPlainUndoLeavesALetterUntilItsRedo(t *testing.T) {
+	const booked = "write /in/a 1; bad: write /out/r 1; "
+	for script, want := range map[string]int{
+		booked + "write /in/a 2; good: write /out/s 2":                                                  1,
+		booked + "write /out/t 2; mv /out/t /in/a; good: write /out/s 2":                                1,
+		booked + "write /in/a 2; bad: write /out/r 2; write /in/a 3":                                    2,
+		"write /in/a 1; bad+: write /out/r 1; bad: write /out/r 2; rm /in/a":                            0,
+		"write /in/a 1; bad: write /in/a 2; bad: write /in/a 3":                                         0,
+		"write /in/a 1; bad: write /out/t 2, mv /out/t /in/a; bad:":                                     0,
+		"write /in/a 1; bad+: write /out/r 1; bad: write /out/r 2; write /in/a 2; good: write /out/s 2": 1,
+	} {
+		o := newOffice(t, fs.EventArrive|fs.EventReady)
+		o.play(script)
+		wantLetters := func(step string, want int) {
+			letters, err := state.DeadLetters(o.v, "f", 0, 10)
+			o.must(err)
+			if len(letters) != want {
+				t.Errorf("%s: after the %s, the letters are %+v", script, step, letters)
+			}
+		}
+
+		redo := undoBad
+		redo.Redo = true
+		o.undo(undoBad)
+		wantLetters("undo", want)
+		o.undo(redo)
+		wantLetters("redo", 0)
+	}
+}
