@@ -326,7 +326,7 @@ func TestUnitReadsNoResultOfAnEarlierDelivery(t *testing.T) {
 				s.wantCollected("12")
 				tt.act(s)
 				s.wantCollected("12")
-				s.wantBlamed("sum", `it waits until "/out/d1/b.p" is deleted or replaced, which convert made from an earlier delivery`)
+				s.wantBlamed("sum", `it waits until "/out/d1/b.p" is deleted or replaced, which convert made from a part that the delivery no longer has`)
 
 				s.remove("/out/d1/b.p")
 				s.wantCollected("12", "3")
@@ -579,7 +579,7 @@ func TestUnitListsNoResultOfAnEarlierDelivery(t *testing.T) {
 
 				resend(s)
 				s.wantCollected("2")
-				s.wantBlamed("sum", `it waits until "/out/d1/b.p" is deleted or replaced, which convert made from an earlier delivery`)
+				s.wantBlamed("sum", `it waits until "/out/d1/b.p" is deleted or replaced, which convert made from a part that the delivery no longer has`)
 				s.remove("/out/d1/b.p")
 				s.wantCollected("2", "1")
 			})
@@ -603,7 +603,7 @@ func TestQuietFolderNamesAnOutdatedResult(t *testing.T) {
 
 		s.remove("/parts/d1/b.p")
 		s.wantCollected("12")
-		s.wantBlamed("sum", `it waits until "/out/d1/b.p" is deleted or replaced, which convert made from an earlier delivery`)
+		s.wantBlamed("sum", `it waits until "/out/d1/b.p" is deleted or replaced, which convert made from a part that the delivery no longer has`)
 		s.remove("/out/d1/b.p")
 		s.wantCollected("12", "3")
 		if calls != 3 {
@@ -618,6 +618,7 @@ func TestDeletedSourceIsLeftOutOrCleanedUp(t *testing.T) {
 		return errors.Join(convertTo("/out")(c, e), c.Remove(e.Path))
 	}
 	results := func(c *wake.Context, _ wake.Event) error { return collectFolder(c, "/out/d1") }
+	tidy := func(c *wake.Context, e wake.Event) error { return c.Remove("/parts/d1/" + e.Name) }
 	rules := map[string][]string{
 		"marker":  {"on ready /parts/*/done", "needs ."},
 		"results": {"on ready /out/*/", "settle 5s"},
@@ -626,12 +627,13 @@ func TestDeletedSourceIsLeftOutOrCleanedUp(t *testing.T) {
 	send := func(s *stage, parts ...string) { s.send("d1", parts...); time.Sleep(time.Minute) }
 
 	for name, tt := range map[string]struct {
-		units   string
-		moves   bool // the call removes its source
-		act     func(s *stage)
-		earlier []string
-		waits   bool // for the result of b
-		want    string
+		units    string
+		moves    bool // the call removes its source
+		act      func(s *stage)
+		earlier  []string
+		waits    bool // for the result of b
+		want     string
+		accepted string // what a dismissal gives instead
 	}{
 		"the folder is sent again": {
 			units: "marker results sources", earlier: []string{"12"}, waits: true, want: "3",
@@ -653,12 +655,20 @@ func TestDeletedSourceIsLeftOutOrCleanedUp(t *testing.T) {
 			units: "marker", earlier: []string{"12"}, waits: true, want: "1",
 			act: func(s *stage) { send(s, "1", "2"); s.remove(b); send(s) },
 		},
-		"the sender cleans up before the marker": {
-			units: "marker", want: "12",
+		"a part is deleted before the marker": {
+			units: "marker", waits: true, want: "1", accepted: "12",
 			act: func(s *stage) { s.Write(b, "2"); time.Sleep(time.Minute); s.remove(b); send(s, "1") },
 		},
-		"the sender cleans up in the second delivery": {
-			units: "marker", earlier: []string{"12"}, want: "34",
+		"a part is deleted before the folder is quiet": {
+			units: "sources", waits: true, want: "1",
+			act: func(s *stage) { s.Write(b, "2"); time.Sleep(3 * time.Second); s.remove(b); s.Write(a, "1") },
+		},
+		"another function cleans up": {
+			units: "marker", want: "12",
+			act: func(s *stage) { s.deployWith("tidy", "on ready /out/*/*"); send(s, "1", "2") },
+		},
+		"a part is deleted in the second delivery": {
+			units: "marker", earlier: []string{"12"}, waits: true, want: "3", accepted: "34",
 			act: func(s *stage) { send(s, "1", "2"); s.Write(b, "4"); time.Sleep(time.Minute); s.remove(b); send(s, "3") },
 		},
 		"the sender cleans up in a pause": {
@@ -666,8 +676,20 @@ func TestDeletedSourceIsLeftOutOrCleanedUp(t *testing.T) {
 			act: func(s *stage) { send(s, "1", "2"); s.remove(a, b); s.Write(c, "3") },
 		},
 		"the calls clean up": {
-			units: "marker results", moves: true, earlier: []string{"12"}, want: "32",
+			units: "results", moves: true, earlier: []string{"12"}, want: "32",
 			act: func(s *stage) { send(s, "1", "2"); send(s, "3") },
+		},
+		"the calls clean up, and fewer parts come": {
+			units: "marker", moves: true, earlier: []string{"12"}, waits: true, want: "3", accepted: "32",
+			act: func(s *stage) { send(s, "1", "2"); send(s, "3") },
+		},
+		"the calls clean up, and all parts come": {
+			units: "marker", moves: true, earlier: []string{"12"}, want: "34",
+			act: func(s *stage) { send(s, "1", "2"); send(s, "3", "4") },
+		},
+		"the calls clean up, and a failed part is corrected": {
+			units: "marker", moves: true, want: "12",
+			act: func(s *stage) { send(s, "bad", "2"); s.Write(a, "1") },
 		},
 		"a pass follows a cleanup": {
 			units: "results", earlier: []string{"12"}, want: "12",
@@ -676,7 +698,7 @@ func TestDeletedSourceIsLeftOutOrCleanedUp(t *testing.T) {
 	} {
 		for unit := range strings.FieldsSeq(tt.units) {
 			t.Run(name+"/"+unit, func(t *testing.T) {
-				more := handlers{"sum": results}
+				more := handlers{"sum": results, "tidy": tidy}
 				if tt.moves {
 					more["convert"] = moves
 				}
@@ -685,10 +707,23 @@ func TestDeletedSourceIsLeftOutOrCleanedUp(t *testing.T) {
 					tt.act(s)
 					if tt.waits {
 						s.wantCollected(tt.earlier...)
-						s.wantBlamed("sum", `it waits until "/out/d1/b.p" is deleted or replaced, which convert made from an earlier delivery`)
+						s.wantBlamed("sum", `it waits until "/out/d1/b.p" is deleted or replaced, which convert made from a part that the delivery no longer has`)
 						s.remove("/out/d1/b.p")
 					}
 					s.wantCollected(append(slices.Clip(tt.earlier), tt.want)...)
+				})
+				if tt.accepted == "" {
+					return
+				}
+
+				onPipeline(t, more, func(t *testing.T, s *stage) {
+					s.deployWith("sum", rules[unit]...)
+					tt.act(s)
+					s.Do(&fs.SetTrigger{Name: "sum", Dismiss: true, File: "/parts/d1"})
+					s.wantCollected(append(slices.Clip(tt.earlier), tt.accepted)...)
+
+					send(s, "5") // the dismissal was for one call
+					s.wantCollected(append(slices.Clip(tt.earlier), tt.accepted)...)
 				})
 			})
 		}

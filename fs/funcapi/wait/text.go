@@ -57,7 +57,7 @@ func (r Reason) Text() string {
 		case fs.FileRejected:
 			return "it waits for " + function + ", which has rejected " + file
 		case fs.FileSkipped:
-			return "it waits until " + file + " is deleted or replaced, which " + function + " made from an earlier delivery"
+			return "it waits until " + file + " is deleted or replaced, which " + function + " made from a part that the delivery no longer has"
 		case fs.FileUnknown:
 			return "it waits for " + function + ", which lacks the marker or mate for " + file
 		case fs.FileMissing:

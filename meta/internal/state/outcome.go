@@ -75,6 +75,7 @@ const (
 	markIdle                           // the call has neither changed a file nor used the network
 	markPart                           // this earlier version was a part of a unit, and not its head
 	markOutdated                       // see stage_outdated.go
+	markCleanedUp                      // another function has deleted the handled file
 )
 
 // A pathHash tells one name or folder from the few others that a file has had. It is never 0.

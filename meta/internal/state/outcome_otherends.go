@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -144,6 +145,8 @@ func (ev *txEvents) recordLost(w *subscriber, e *event) error {
 	case renews && last.coversContent(e.n): // its results are now left over; see isOutdated
 		x.end, x.removed = *last, false
 		x.end.reason, x.end.marks = "", last.marks|markSuperseded
+	case last.coversContent(e.n) && slices.ContainsFunc(ev.triggers.list, func(w subscriber) bool { return w.hasUnits }):
+		return ev.queue.amend(w.name, e.n, e.path, func(o *outcome) { o.marks |= markCleanedUp })
 	case last.coversContent(e.n):
 		return nil
 	case !renews:

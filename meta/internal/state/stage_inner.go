@@ -202,7 +202,8 @@ func (w *subscriber) hasMarkerIn(r kv.Reader, folder string) (found bool, err er
 	return found, err
 }
 
-// dismissUnmarked lets outer units go on without the files that a folder has now.
+// dismissUnmarked lets outer units go on without the files that a folder has now, and its own unit
+// with the results that there are now.
 func (t *txn) dismissUnmarked(w *subscriber, s *stats, dir *inode, folder string) error {
 	if !w.mayHaveMarkerIn(folder) || s.id == 0 {
 		return fs.Errorf("", fs.KindNotFound, folder, "no rule of %s selects a marker in this folder", w.name)

@@ -6,18 +6,19 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Someone who deletes a source may clean up, or may leave it out of the next delivery. The result
-// of that source is of an earlier delivery if the delivery has come again since:
+// Someone who deletes a source may clean up, or may leave it out of the delivery. Nothing tells which,
+// so a unit's call reads the result of a part that is gone only in these cases:
 //
-//   - the folder of the sources is newer than the result; or
-//   - a call for the unit has come after the result, and since that call, the unit has got a new
-//     file. A folder of results also grows after a pause in one delivery. So for such a folder, one
-//     of the files that it had must have been made from a new source.
+//   - a call has taken the part away, and no earlier marker has had that result;
+//   - a call for the unit has had the result, and the unit has got no file since; or
+//   - a person has dismissed the marker's folder since its last call.
 //
-// A source that its own call has taken away was cleaned up.
+// A folder of results also grows after a pause in one delivery. So its result is of an earlier
+// delivery only if the folder of the sources is newer, or if one of the files that the last call had
+// has been made from a new source since.
 
-// lastSeenByUnit returns the last Tx that a call for the reader's folder has seen, or 0.
-func (s *stageSearch) lastSeenByUnit() (seen fs.TxNum, err error) {
+// readUnitRecords sets unitSources.seen and accepted.
+func (s *stageSearch) readUnitRecords() error {
 	var l stats
 	var list outcomes
 	_, dir, err := entryAt(s.r, s.folder)
@@ -28,12 +29,20 @@ func (s *stageSearch) lastSeenByUnit() (seen fs.TxNum, err error) {
 		list, err = getOutcomes(s.r, dir)
 	}
 
+	u := s.sources
+	u.seen, u.accepted = 0, 0
 	for _, o := range list {
-		if o.ledger == l.id || o.ledger == l.id.parts() && o.sentTo != "" { // see noteMarkerName
-			seen = max(seen, o.seen)
+		switch {
+		case o.ledger == l.id, o.ledger == l.id.parts() && o.sentTo != "": // see noteMarkerName
+			u.seen = max(u.seen, o.seen)
+		case o.ledger == l.id.parts() && o.marks&markDismissed != 0:
+			u.accepted = o.seen
 		}
 	}
-	return seen, err
+	if u.accepted <= u.seen {
+		u.accepted = 0
+	}
+	return err
 }
 
 // noteNews sets unitSources.hasNews and isRenewed by one file of the unit.
@@ -67,9 +76,9 @@ func (s *stageSearch) namedAt(p string) (fs.TxNum, error) {
 	return namedBy(s.r, at)
 }
 
-// isLeftOut reports whether the result n is of an earlier delivery. a is the event of its source,
-// which is gone.
-func (s *stageSearch) isLeftOut(n *inode, a *fs.Ancestor) (bool, error) {
+// isLeftOut reports whether the result n may not belong to the delivery. a is the event of its
+// source, which is gone.
+func (s *stageSearch) isLeftOut(n *inode, a *fs.Ancestor, source fs.Ino) (bool, error) {
 	u, isPart, folder := s.sources, s.isOfPart(*a), s.folder
 	if i := slices.IndexFunc(u.feeds, func(f feed) bool { return isAbout(a, f.folder) }); i >= 0 && !isPart {
 		folder = u.feeds[i].folder
@@ -81,7 +90,10 @@ func (s *stageSearch) isLeftOut(n *inode, a *fs.Ancestor) (bool, error) {
 
 	wasSeen := n.Edited <= u.seen
 	isResent := wasSeen && u.isRenewed
-	if wasSeen && u.hasNews && isPart && !isResent {
+	if isPart && wasSeen && u.hasNews && u.hasMarker {
+		return true, nil
+	}
+	if isPart && (!wasSeen || u.hasNews) && !isResent {
 		p, err := Path(s.r, n.Ino)
 		if err != nil {
 			return false, err
@@ -101,6 +113,11 @@ func (s *stageSearch) isLeftOut(n *inode, a *fs.Ancestor) (bool, error) {
 
 	var l stats
 	if _, err := load(s.r, keyString(nil, tagStats, a.Trigger), l.decode); err != nil {
+		return false, err
+	}
+	list, err := getOutcomes(s.r, source)
+	isCleanedUp := func(o outcome) bool { return o.ledger == l.id && o.marks&(markTaken|markCleanedUp) != 0 }
+	if err != nil || !wasSeen && named <= n.Edited && slices.ContainsFunc(list, isCleanedUp) {
 		return false, err
 	}
 	x, err := l.sentAt(s.r, a.Path)

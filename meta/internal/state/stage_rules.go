@@ -171,7 +171,8 @@ func (s *stageSearch) searchResult() error {
 // searchOutdated applies rule 3. A part may have been dismissed or deleted, and have left the
 // result of its earlier version.
 func (s *stageSearch) searchOutdated(n *inode) error {
-	if n.Nlink == 0 || n.IsDir() || len(s.parts) == 0 {
+	isAccepted := s.sources != nil && s.sources.accepted != 0 && n.Edited <= s.sources.accepted
+	if n.Nlink == 0 || n.IsDir() || len(s.parts) == 0 || isAccepted {
 		return nil
 	}
 
@@ -182,7 +183,7 @@ func (s *stageSearch) searchOutdated(n *inode) error {
 		}
 		outdated, err := isOutdated(s.r, made, now)
 		if !outdated && err == nil && now == nil && s.sources != nil {
-			outdated, err = s.isLeftOut(n, &a)
+			outdated, err = s.isLeftOut(n, &a, made.Ino)
 		}
 		if !outdated || err != nil {
 			return true, err
@@ -316,7 +317,7 @@ func (s *stageSearch) findParts(reader fs.InvocationID) (err error) {
 	if head.IsFolderArrival() || w.needsFolder {
 		s.folder = unit.Path
 		s.sources = s.sourcesOf(reader)
-		s.sources.seen, err = s.lastSeenByUnit()
+		err = s.readUnitRecords()
 	}
 	return err
 }

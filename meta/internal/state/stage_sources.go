@@ -33,6 +33,7 @@ type unitSources struct {
 
 	// See stage_resent.go.
 	seen      fs.TxNum // by the last call for the unit, or 0
+	accepted  fs.TxNum // a person has accepted the results up to it since that call, or 0
 	hasNews   bool     // a file has come since
 	isRenewed bool     // a result that was there has been made from a new source since
 

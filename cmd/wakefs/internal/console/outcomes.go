@@ -163,7 +163,7 @@ func (r *request) describe(from *admin.Outcome, own bool) fileOutcome {
 	case w.Cause == wait.Stage:
 		o.Note = "It waits for an earlier stage to finish."
 	case w.Cause == wait.FailedStage && w.Detail == string(fs.FileSkipped) && r.mayName(w.Path, from, false):
-		o.Note = "It waits until " + w.Path + " is deleted, which was made from an earlier delivery."
+		o.Note = "It waits until " + w.Path + " is deleted, which was made from a part that the delivery no longer has."
 	case w.Cause == wait.FailedStage && w.Detail == string(fs.FileUnknown) && r.mayName(w.Path, from, false):
 		o.Note = "It waits for " + inFolder(w.Path) + ", which is not complete."
 	case w.Cause == wait.FailedStage && r.mayName(w.Path, from, false):

@@ -35,7 +35,7 @@ func (h *fileHandlers) dismissFile(ctx context.Context, q admin.DismissRequest) 
 	switch {
 	case err != nil:
 		return admin.Outcome{}, err
-	case first == nil && h.isFolderForMarker(ctx, &f.trigger, p):
+	case (first == nil || first.State == fs.FileWaiting) && h.isFolderForMarker(ctx, &f.trigger, p):
 		_, err := h.triggers.propose(ctx, &fs.SetTrigger{Name: q.Trigger, Dismiss: true, File: p})
 		return admin.Outcome{Path: p, Folder: true, Function: q.Trigger, State: fs.FileWaiting}, err
 	case first == nil:
@@ -57,7 +57,7 @@ func (h *fileHandlers) dismissFile(ctx context.Context, q admin.DismissRequest) 
 }
 
 // isFolderForMarker reports whether a path is a folder, and the function needs the folders of its
-// markers. Such a folder has no outcome until its marker comes.
+// markers. Such a folder has no outcome, or that of its marker.
 func (h *fileHandlers) isFolderForMarker(ctx context.Context, t *fs.Trigger, p string) bool {
 	a, err := h.triggers.files.Resolve(ctx, p, false)
 	return err == nil && a.IsDir() && slices.ContainsFunc(t.On, func(on fs.Match) bool { return slices.Contains(on.Needs, ".") })
