@@ -257,6 +257,25 @@ func TestRunWaitsForSampleWithoutItsMarker(t *testing.T) {
 	n.prints("cat count", "2")
 }
 
+func TestSmallerDeliveryNeedsAPerson(t *testing.T) {
+	n := startNode(t)
+	n.deploy("convert", handler("//wake:on ready /parts/*/*.p", `if err := c.WriteFile("/final/"+e.Name, nil); err != nil { return err }
+		return c.Remove(e.Path)`))
+	n.deploy("count", handler("//wake:on ready /parts/*/done\n//wake:needs .", `list, err := c.ReadDir("/final")
+		if err != nil { return err }
+		return c.WriteFile("/count", []byte{'0' + byte(len(list))})`))
+	n.eachThenWait("mkdir -p parts/may; cd parts/may; echo 1 >a.p; echo 2 >b.p; echo >done")
+	n.expect("count", "2")
+
+	n.script("cd mnt/parts/may; echo 3 >a.p; echo 4 >c.p; echo again >done")
+	n.exits(exitAttention, "wait", `"/final/b.p"`, "a part that the delivery no longer has")
+	n.expect("count", "2")
+
+	n.exits(exitOK, "dismiss count /parts/may", "dismissed /parts/may")
+	n.exits(exitOK, "wait --file /parts/may/done")
+	n.expect("count", "3")
+}
+
 func TestQuietFolderWaitsForSourcesOfAnotherName(t *testing.T) {
 	n := startNode(t)
 	n.deploy("text", handler("//wake:on ready /scans/*/*", `if e.Name == "bad" { return c.Reject(e, "it is blank") }
