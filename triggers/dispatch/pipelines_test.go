@@ -624,6 +624,7 @@ func TestDeletedSourceIsLeftOutOrCleanedUp(t *testing.T) {
 		"results": {"on ready /out/*/", "settle 5s"},
 		"sources": {"on ready /parts/*/", "settle 5s"},
 	}
+	folders := map[string]string{"marker": "/parts/d1", "results": "/out/d1", "sources": "/parts/d1"}
 	send := func(s *stage, parts ...string) { s.send("d1", parts...); time.Sleep(time.Minute) }
 
 	for name, tt := range map[string]struct {
@@ -660,8 +661,16 @@ func TestDeletedSourceIsLeftOutOrCleanedUp(t *testing.T) {
 			act: func(s *stage) { s.Write(b, "2"); time.Sleep(time.Minute); s.remove(b); send(s, "1") },
 		},
 		"a part is deleted before the folder is quiet": {
-			units: "sources", waits: true, want: "1",
+			units: "sources results", waits: true, want: "1", accepted: "12",
 			act: func(s *stage) { s.Write(b, "2"); time.Sleep(3 * time.Second); s.remove(b); s.Write(a, "1") },
+		},
+		"a part is renamed": {
+			units: "results", earlier: []string{"12"}, waits: true, want: "12",
+			act: func(s *stage) { send(s, "1", "2"); s.move(b, c) },
+		},
+		"the calls clean up, and the folder is sent again": {
+			units: "marker results", moves: true, earlier: []string{"12"}, waits: true, want: "3",
+			act: func(s *stage) { send(s, "1", "2"); s.remove(marker, "/parts/d1"); send(s, "3") },
 		},
 		"another function cleans up": {
 			units: "marker", want: "12",
@@ -719,7 +728,8 @@ func TestDeletedSourceIsLeftOutOrCleanedUp(t *testing.T) {
 				onPipeline(t, more, func(t *testing.T, s *stage) {
 					s.deployWith("sum", rules[unit]...)
 					tt.act(s)
-					s.Do(&fs.SetTrigger{Name: "sum", Dismiss: true, File: "/parts/d1"})
+					s.wantCollected(tt.earlier...)
+					s.Do(&fs.SetTrigger{Name: "sum", Dismiss: true, File: folders[unit]})
 					s.wantCollected(append(slices.Clip(tt.earlier), tt.accepted)...)
 
 					send(s, "5") // the dismissal was for one call

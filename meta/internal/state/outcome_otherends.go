@@ -246,6 +246,9 @@ func (t *txn) dismissFile(w *subscriber, s *stats, p string) error {
 	if err == nil && selected && w.needsFolder {
 		err = t.events.eachLate(w, dirOf(p), t.events.dismissStray)
 	}
+	if err == nil && selected && n.IsDir() && s.id != 0 {
+		err = t.noteDismissed(s, n)
+	}
 	if err != nil {
 		return err
 	}

@@ -211,5 +211,10 @@ func (t *txn) dismissUnmarked(w *subscriber, s *stats, dir *inode, folder string
 	if err := t.events.eachLate(w, folder, t.events.dismissStray); err != nil {
 		return err
 	}
+	return t.noteDismissed(s, dir)
+}
+
+// noteDismissed records when a person has dismissed a folder.
+func (t *txn) noteDismissed(s *stats, dir *inode) error {
 	return t.queue.putBeside(dir, outcome{ledger: s.id.parts(), marks: markDismissed, seen: t.c.History.TxNum})
 }

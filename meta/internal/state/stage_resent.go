@@ -7,15 +7,15 @@ import (
 )
 
 // Someone who deletes a source may clean up, or may leave it out of the delivery. Nothing tells which,
-// so a unit's call reads the result of a part that is gone only in these cases:
+// so a unit's call reads the result of a source that is gone only in these cases:
 //
-//   - a call has taken the part away, and no earlier marker has had that result;
-//   - a call for the unit has had the result, and the unit has got no file since; or
-//   - a person has dismissed the marker's folder since its last call.
+//   - a call has taken the source away, and no earlier marker has had that result;
+//   - a call for the unit has had the result, and the delivery has not come again; or
+//   - a person has dismissed the unit's folder since its last call.
 //
-// A folder of results also grows after a pause in one delivery. So its result is of an earlier
-// delivery only if the folder of the sources is newer, or if one of the files that the last call had
-// has been made from a new source since.
+// A delivery has come again if the folder of its sources is new, or the unit has got a new part. A
+// folder of results also grows after a pause in one delivery. So for such a folder, one of the files
+// that it had must have been made from a new source.
 
 // readUnitRecords sets unitSources.seen and accepted.
 func (s *stageSearch) readUnitRecords() error {
@@ -33,7 +33,7 @@ func (s *stageSearch) readUnitRecords() error {
 	u.seen, u.accepted = 0, 0
 	for _, o := range list {
 		switch {
-		case o.ledger == l.id, o.ledger == l.id.parts() && o.sentTo != "": // see noteMarkerName
+		case o.ledger == l.id && o.marks&markDismissed == 0, o.ledger == l.id.parts() && o.sentTo != "": // see noteMarkerName
 			u.seen = max(u.seen, o.seen)
 		case o.ledger == l.id.parts() && o.marks&markDismissed != 0:
 			u.accepted = o.seen
@@ -76,53 +76,83 @@ func (s *stageSearch) namedAt(p string) (fs.TxNum, error) {
 	return namedBy(s.r, at)
 }
 
-// isLeftOut reports whether the result n may not belong to the delivery. a is the event of its
-// source, which is gone.
-func (s *stageSearch) isLeftOut(n *inode, a *fs.Ancestor, source fs.Ino) (bool, error) {
+// isLeftOut reports whether the result n may not belong to the delivery. The source of made is gone
+// from its path, and a is its event.
+func (s *stageSearch) isLeftOut(n *inode, made *fs.Origin, a *fs.Ancestor) (bool, error) {
 	u, isPart, folder := s.sources, s.isOfPart(*a), s.folder
 	if i := slices.IndexFunc(u.feeds, func(f feed) bool { return isAbout(a, f.folder) }); i >= 0 && !isPart {
 		folder = u.feeds[i].folder
 	}
-	named, err := s.namedAt(folder)
-	if isInNewUnit := named > n.Edited && isPart && u.hasMarker; isInNewUnit || err != nil {
-		return isInNewUnit, err
-	}
-
 	wasSeen := n.Edited <= u.seen
-	isResent := wasSeen && u.isRenewed
-	if isPart && wasSeen && u.hasNews && u.hasMarker {
+	if isNew, err := s.isNewFolder(folder, n, wasSeen || isPart && u.hasMarker); isNew || err != nil {
+		return isNew, err
+	}
+	if isPart && u.hasMarker && wasSeen && u.hasNews {
 		return true, nil
-	}
-	if isPart && (!wasSeen || u.hasNews) && !isResent {
-		p, err := Path(s.r, n.Ino)
-		if err != nil {
-			return false, err
-		}
-		isResent = u.hasMarker || !Within(p, s.folder)
-	}
-	if named > n.Edited && !isResent {
-		dir, err := s.fileAt(folder)
-		if err != nil {
-			return false, err
-		}
-		isResent = dir != nil && (wasSeen || !dir.Implied) // over S3, a cleanup removes the folder too
-	}
-	if !isResent {
-		return false, nil
 	}
 
 	var l stats
 	if _, err := load(s.r, keyString(nil, tagStats, a.Trigger), l.decode); err != nil {
 		return false, err
 	}
-	list, err := getOutcomes(s.r, source)
-	isCleanedUp := func(o outcome) bool { return o.ledger == l.id && o.marks&(markTaken|markCleanedUp) != 0 }
-	if err != nil || !wasSeen && named <= n.Edited && slices.ContainsFunc(list, isCleanedUp) {
+	list, err := getOutcomes(s.r, made.Ino)
+	if err != nil {
 		return false, err
 	}
+	if isRenamed, isRemade, err := s.followRename(n, made, folder, list, l.id); isRenamed || err != nil {
+		return isRemade, err
+	}
+
+	p, err := Path(s.r, n.Ino)
+	if err != nil {
+		return false, err
+	}
+	isSummedAsItIs := !isPart || !u.hasMarker && Within(p, s.folder)
+	hasComeAgain := u.isRenewed || u.hasNews && !isSummedAsItIs
+	isCleanedUp := func(o outcome) bool { return o.ledger == l.id && o.marks&(markTaken|markCleanedUp) != 0 }
+	if wasSeen && !hasComeAgain || !wasSeen && (u.isCommon(*a) || slices.ContainsFunc(list, isCleanedUp)) {
+		return false, nil
+	}
+
 	x, err := l.sentAt(s.r, a.Path)
 	if x == nil { // it has left the ring
 		return !l.habit.consumes, err
 	}
 	return !x.isTakenByCall(), nil
+}
+
+// isNewFolder reports whether a folder was made after the result n. Over S3, a cleanup removes the
+// folder too, so one that only keys imply counts only with alsoImplied.
+func (s *stageSearch) isNewFolder(folder string, n *inode, alsoImplied bool) (bool, error) {
+	named, err := s.namedAt(folder)
+	if named <= n.Edited || err != nil {
+		return false, err
+	}
+	dir, err := s.fileAt(folder)
+	return dir != nil && (alsoImplied || !dir.Implied), err
+}
+
+// followRename reports whether the source of made has only been renamed within a folder and the
+// rules, and whether a later call has then made another result beside n. list has the source's
+// outcomes.
+func (s *stageSearch) followRename(n *inode, made *fs.Origin, folder string, list outcomes, id ledgerID) (isRenamed, isRemade bool, err error) {
+	source, err := getInode(s.r, made.Ino)
+	if err != nil || source.Nlink == 0 || source.Ino == n.Ino {
+		return false, false, unlessNotFound(err)
+	}
+	now, err := Path(s.r, source.Ino)
+	w := s.index.triggers.named(made.Trigger)
+	if err != nil || w == nil || !Within(now, folder) || !w.selects(source, now) {
+		return false, false, err
+	}
+
+	renamed, err := s.namedAt(now)
+	if err != nil {
+		return false, false, err
+	}
+	followed, err := namedBy(s.r, nameIn{n.Parent, n.Name})
+	isRemade = followed < renamed && slices.ContainsFunc(list, func(o outcome) bool {
+		return o.ledger == id && o.call > made.Invocation && o.marks&markWroteNothing == 0
+	})
+	return true, isRemade, err
 }

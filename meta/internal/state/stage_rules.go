@@ -183,7 +183,7 @@ func (s *stageSearch) searchOutdated(n *inode) error {
 		}
 		outdated, err := isOutdated(s.r, made, now)
 		if !outdated && err == nil && now == nil && s.sources != nil {
-			outdated, err = s.isLeftOut(n, &a, made.Ino)
+			outdated, err = s.isLeftOut(n, made, &a)
 		}
 		if !outdated || err != nil {
 			return true, err

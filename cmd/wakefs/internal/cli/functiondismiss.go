@@ -19,7 +19,7 @@ func newFunctionDismiss() *cobra.Command {
 		Long: `With files, accept that these stay without their results. A rejected, failed, missing or unknown
 file then counts as skipped, until it arrives again. The file itself does not change. FILE is its
 present path, or the one to which it was sent. It may also be a folder whose marker has not come. A
-unit around that folder then no longer waits for it. And it may be the folder of a marker that waits
+unit around that folder then no longer waits for it. And it may be the folder of a unit that waits
 because of a result whose part is gone. Such results then count in its next call.
 
 Without files, end the warning that a function has rejected its last three files. The files stay

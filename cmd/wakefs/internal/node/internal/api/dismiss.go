@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi/wait"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/meta"
 )
@@ -35,7 +36,7 @@ func (h *fileHandlers) dismissFile(ctx context.Context, q admin.DismissRequest) 
 	switch {
 	case err != nil:
 		return admin.Outcome{}, err
-	case (first == nil || first.State == fs.FileWaiting) && h.isFolderForMarker(ctx, &f.trigger, p):
+	case (first == nil || first.State == fs.FileWaiting) && h.isFolderForMarker(ctx, &f.trigger, p), h.awaitsOutdatedResult(first, p):
 		_, err := h.triggers.propose(ctx, &fs.SetTrigger{Name: q.Trigger, Dismiss: true, File: p})
 		return admin.Outcome{Path: p, Folder: true, Function: q.Trigger, State: fs.FileWaiting}, err
 	case first == nil:
@@ -61,6 +62,16 @@ func (h *fileHandlers) dismissFile(ctx context.Context, q admin.DismissRequest) 
 func (h *fileHandlers) isFolderForMarker(ctx context.Context, t *fs.Trigger, p string) bool {
 	a, err := h.triggers.files.Resolve(ctx, p, false)
 	return err == nil && a.IsDir() && slices.ContainsFunc(t.On, func(on fs.Match) bool { return slices.Contains(on.Needs, ".") })
+}
+
+// awaitsOutdatedResult reports whether an outcome, which may be nil, is that of the quiet folder at a
+// path, which waits because of a result whose source is gone.
+func (h *fileHandlers) awaitsOutdatedResult(o *fs.Outcome, p string) bool {
+	if o == nil || o.State != fs.FileWaiting || o.Path != p || o.Event == nil || !o.Event.Event.IsFolderArrival() {
+		return false
+	}
+	why := h.triggers.dispatcher().WaitsOf(o.Event)[0].Reason
+	return why.Cause == wait.FailedStage && why.Detail == string(fs.FileSkipped)
 }
 
 // isSameAlarm reports whether one command dismisses two outcomes. The versions that were lost at a

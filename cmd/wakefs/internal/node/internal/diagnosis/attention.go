@@ -156,7 +156,7 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 			"it goes on when the server is back; for details run", "function", "waiting", f.Name)
 	case w.Cause == wait.FailedStage && w.Detail == string(fs.FileSkipped):
 		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
-			"delete that result, or send its part again; if it still counts, name the marker's folder in `"+
+			"delete that result, or send its part again; if it still counts, name the unit's folder in `"+
 				admin.CommandLine("function", "dismiss", f.Name, "FOLDER")+"`; for all that wait, run", "function", "waiting", f.Name)
 	case w.Cause == wait.FailedStage && w.Detail == string(fs.FileUnknown):
 		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
