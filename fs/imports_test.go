@@ -41,6 +41,7 @@ var allowed = map[string]string{
 	"fs":                             "",
 	"fs/accept":                      "",
 	"fs/acl":                         "fs",
+	"fs/bytesize":                    "",
 	"fs/client":                      "fs fs/acl fs/disk fs/kept fs/stall fs/client/internal/...",
 	"fs/client/internal/flow":        "fs",
 	"fs/client/internal/janitor":     "fs chunks/ec chunks/protection ./stripe",
@@ -61,7 +62,7 @@ var allowed = map[string]string{
 	"fs/kept":                        "fs",
 	"fs/lifecycle":                   "fs fs/client",
 	"fs/node":                        "fs fs/client fs/disk fs/glob fs/lifecycle fs/nodefile fs/sysmem fs/trust fs/wire mount mount/frontend",
-	"fs/node/admin":                  "fs fs/funcapi fs/funcapi/wait fs/trust fs/wire mount/account mount/s3/accesskey",
+	"fs/node/admin":                  "fs fs/bytesize fs/funcapi fs/funcapi/wait fs/trust fs/wire mount/account mount/s3/accesskey",
 	"fs/node/example":                "fs fs/client fs/node ./admin",
 	"fs/nodefile":                    "fs fs/disk",
 	"fs/stall":                       "",
@@ -186,7 +187,7 @@ var allowed = map[string]string{
 	"triggers/run/internal/written": "",
 	"triggers/run/usage":            "fs triggers/script triggers/wake",
 	"triggers/script": `
-		fs/funcapi fs/glob triggers/internal/filenames triggers/internal/optimization triggers/wake
+		fs/bytesize fs/funcapi fs/glob triggers/internal/filenames triggers/internal/optimization triggers/wake
 		triggers/script/...`,
 	"triggers/script/internal": "triggers/script/...",
 	"triggers/wake":            "triggers/wake triggers/wake/internal/... triggers/internal/filenames",
@@ -209,12 +210,12 @@ var allowed = map[string]string{
 	"cmd/wakefs/e2e/internal":       "",
 	"cmd/wakefs/e2e/internal/model": "fs/node/admin fs/testkit fs/wire mount/s3/s3test",
 	"cmd/wakefs/internal/cli": `
-		fs fs/acl fs/client fs/disk fs/funcapi fs/funcapi/wait fs/node fs/node/admin fs/trust fs/wire mount
+		fs fs/acl fs/bytesize fs/client fs/disk fs/funcapi fs/funcapi/wait fs/node fs/node/admin fs/trust fs/wire mount
 		mount/account mount/frontend mount/keeper mount/s3/accesskey triggers/build triggers/deploy/registry
 		triggers/examples triggers/install triggers/layout triggers/run triggers/script triggers/wake
 		triggers/worker ./holder ./manpage ./mountpoint ./node ./source ./transfer ./trial ./wrap`,
 	"cmd/wakefs/internal/console": `
-		fs fs/acl fs/client fs/disk fs/funcapi fs/funcapi/wait fs/node/admin fs/trust fs/wire mount/account
+		fs fs/acl fs/bytesize fs/client fs/disk fs/funcapi fs/funcapi/wait fs/node/admin fs/trust fs/wire mount/account
 		mount/httpd mount/s3 mount/s3/accesskey triggers/deploy triggers/examples triggers/install
 		triggers/layout triggers/run/usage triggers/script triggers/wake cmd/wakefs/internal/console/...`,
 	"cmd/wakefs/internal/console/internal/filename":   "",

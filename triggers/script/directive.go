@@ -3,7 +3,6 @@ package script
 import (
 	"fmt"
 	"go/token"
-	"math"
 	"path"
 	"slices"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"github.com/wakefs/wakefs/fs/bytesize"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -390,14 +390,14 @@ func SetBudget(b *wake.Budget, word string) (key string, err error) {
 	case "wall":
 		b.Wall, err = parseDuration(value)
 	case "memory":
-		b.Memory, err = parseSize(value)
+		b.Memory, err = bytesize.Parse(value)
 		if err == nil && (b.Memory < 1<<20 || b.Memory > 1<<40) {
 			err = fmt.Errorf("%q is not between 1MiB and 1TiB", value)
 		}
 	case "read":
-		b.Read, err = parseSize(value)
+		b.Read, err = bytesize.Parse(value)
 	case "write":
-		b.Write, err = parseSize(value)
+		b.Write, err = bytesize.Parse(value)
 	case "ops":
 		b.Ops, err = strconv.ParseInt(value, 10, 64)
 		if err != nil || b.Ops < 0 {
@@ -437,29 +437,4 @@ func parseDuration(s string) (time.Duration, error) {
 		return 0, fmt.Errorf("%q is not between 1ms and 24h", s)
 	}
 	return v, nil
-}
-
-// units lists the size suffixes, longest first.
-var units = []struct {
-	suffix string
-	bytes  int64
-}{
-	{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40},
-	{"kB", 1e3}, {"KB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"TB", 1e12}, {"B", 1}, {"", 1},
-}
-
-// parseSize parses a number of bytes with an optional unit.
-func parseSize(s string) (int64, error) {
-	for _, u := range units {
-		digits, ok := strings.CutSuffix(s, u.suffix)
-		if !ok {
-			continue
-		}
-		n, err := strconv.ParseInt(digits, 10, 64)
-		if err != nil || n < 0 || n > math.MaxInt64/u.bytes {
-			break
-		}
-		return n * u.bytes, nil
-	}
-	return 0, fmt.Errorf("%q is not a size such as 512KiB or 1GiB", s)
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/wakefs/wakefs/fs/bytesize"
 	"github.com/wakefs/wakefs/fs/funcapi"
 )
 
@@ -80,7 +82,22 @@ func CheckValue(p *funcapi.Param, value string) (string, error) {
 	if value == "" && p.Default == "" && !p.Required {
 		return "", nil // an optional parameter that is not used
 	}
+	if p.Kind == "size" {
+		return checkSize(value)
+	}
 	return value, checkKind(p, value)
+}
+
+// plainSize matches the form in which a function gets a size, and in which it fits into a directive.
+var plainSize = regexp.MustCompile(`^\d+([KMGT]iB|[kKMGT]?B)?$`)
+
+// checkSize returns a size as a whole number, with or without a unit.
+func checkSize(value string) (string, error) {
+	bytes, err := bytesize.Parse(value)
+	if err != nil || plainSize.MatchString(value) {
+		return value, err
+	}
+	return strconv.FormatInt(bytes, 10), nil
 }
 
 func checkKind(p *funcapi.Param, value string) (err error) {
@@ -96,8 +113,6 @@ func checkKind(p *funcapi.Param, value string) (err error) {
 		if d, bad := time.ParseDuration(value); bad != nil || d < 0 {
 			err = fmt.Errorf("%q is not a duration such as 500ms, 2s or 48h", value)
 		}
-	case "size":
-		_, err = parseSize(value)
 	case "schedule":
 		if _, bad := ParseSchedule(spellOutInterval(value)); bad != nil {
 			err = fmt.Errorf("%q is not a valid schedule: %w", value, bad)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/wakefs/wakefs/fs/bytesize"
 )
 
 var programName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.+-]{0,63}$`)
@@ -105,7 +107,7 @@ func (d *directives) allowLoopback(pos token.Pos) { d.spec.Loopback = d.once(pos
 
 // scratch parses the size of //wake:budget scratch=SIZE.
 func (d *directives) scratch(pos token.Pos, size string) {
-	n, err := parseSize(size)
+	n, err := bytesize.Parse(size)
 	switch {
 	case err != nil:
 		d.errorf(pos, "scratch: %v", err)

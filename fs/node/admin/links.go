@@ -2,12 +2,11 @@ package admin
 
 import (
 	"fmt"
-	"math"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
+	"github.com/wakefs/wakefs/fs/bytesize"
 )
 
 // The terms of an upload link, unless its maker chooses others; see LinkRequest.ParseTerms.
@@ -34,8 +33,11 @@ func (q *LinkRequest) ParseTerms(life, size, files string) error {
 	if !ok || age < time.Second {
 		return fmt.Errorf("%.40q is not a time for which the link works; give one such as 12h or 30d", life)
 	}
-	bytes, err := humanize.ParseBytes(size)
-	if err != nil || bytes == 0 || bytes > math.MaxInt64 {
+	bytes, err := bytesize.Parse(size)
+	if err != nil {
+		return err
+	}
+	if bytes == 0 {
 		return fmt.Errorf("%.40q is not a limit on the size; give one such as 10GiB", size)
 	}
 	count, err := strconv.ParseInt(files, 10, 64)
@@ -44,7 +46,7 @@ func (q *LinkRequest) ParseTerms(life, size, files string) error {
 	}
 
 	q.Life = age
-	q.MaxBytes = int64(bytes)
+	q.MaxBytes = bytes
 	q.MaxFiles = count
 	return nil
 }

@@ -2,11 +2,9 @@ package admin
 
 import (
 	"fmt"
-	"math"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
+	"github.com/wakefs/wakefs/fs/bytesize"
 	"github.com/wakefs/wakefs/mount/account"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 )
@@ -28,11 +26,11 @@ func (q *UserRequest) ParseQuota(size string) error {
 	if size == "" {
 		return nil
 	}
-	n, err := humanize.ParseBytes(size)
-	if err != nil || n > math.MaxInt64 {
-		return fmt.Errorf("%.40q is not a size; give one such as 10GiB, or 0 for no limit", size)
+	n, err := bytesize.ParseQuota(size)
+	if err != nil {
+		return err
 	}
-	q.Quota = new(int64(n))
+	q.Quota = &n
 	return nil
 }
 

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
@@ -114,11 +113,7 @@ Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
 }
 
 func parseCacheSize(text string) (int64, error) {
-	size, err := humanize.ParseBytes(text)
-	if err != nil || size < client.MinStripeCache || size > math.MaxInt64 {
-		return 0, usagef("--cache-size %s: need a size such as 10GiB, at least %s", text, humanize.IBytes(client.MinStripeCache))
-	}
-	return int64(size), nil
+	return sizeFlag("cache-size", text, client.MinStripeCache, math.MaxInt64)
 }
 
 // attachRetry is the time between attempts to reach a node with --wait.

@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"io"
 	iofs "io/fs"
-	"math"
 	"os"
 	"strings"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node"
+	"github.com/wakefs/wakefs/fs/bytesize"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
@@ -152,11 +151,14 @@ func (f *offsiteFlags) request() (q admin.OffsiteRequest, err error) {
 		}
 	}
 	if f.limit != "" {
-		limit, err := humanize.ParseBytes(strings.TrimSuffix(f.limit, "/s"))
-		if err != nil || limit > math.MaxInt64 || limit != 0 && limit < minOffsiteLimit {
+		limit, err := bytesize.Parse(strings.TrimSuffix(f.limit, "/s"))
+		if err != nil {
+			return q, usagef("--limit: %w", err)
+		}
+		if limit != 0 && limit < minOffsiteLimit {
 			return q, usagef("--limit %s: give the bytes per second, from 1kB on, such as 2MiB, or 0 for no limit", f.limit)
 		}
-		q.Limit = new(int64(limit))
+		q.Limit = &limit
 	}
 	return q, nil
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"strings"
 	"text/tabwriter"
@@ -11,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"github.com/wakefs/wakefs/fs/bytesize"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
@@ -27,7 +27,8 @@ func newQuota() *cobra.Command {
 		Short: "List, add and remove limits on the bytes and files below a folder",
 		Long: `Limit the bytes and files below a folder. Beyond a limit, writing and creating fail with "Disk
 quota exceeded", for root and for functions too. df of the folder shows the quota. DIR is a path
-in a mount, or from the root of the file system.
+in a mount, or from the root of the file system. SIZE needs a unit, as in 10GiB or 1.5TB, unless it
+is 0 for no limit.
 
 Without a command, it does the same as "add" if a limit is given, and otherwise as "list".
 
@@ -111,12 +112,10 @@ func (c *quotaCommand) run(cmd *cobra.Command, a []string) error {
 // parseQuota completes and checks a request, given the command's arguments.
 func parseQuota(q *admin.QuotaRequest, a []string) error {
 	if len(a) == 2 {
-		size, err := humanize.ParseBytes(a[1])
-		roundsToZero := size == 0 && strings.ContainsAny(a[1], "123456789")
-		if err != nil || size > math.MaxInt64 || roundsToZero {
-			return usagef("%s is not a size: give one such as 10GiB, or 0 for no limit", readable(a[1]))
+		limit, err := bytesize.ParseQuota(a[1])
+		if err != nil {
+			return &usageError{err}
 		}
-		limit := int64(size)
 		q.MaxBytes = &limit
 	}
 	switch limits := q.MaxBytes != nil || q.MaxFiles != nil; {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node"
+	"github.com/wakefs/wakefs/fs/bytesize"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/mount/frontend"
 	"github.com/wakefs/wakefs/triggers/examples"
@@ -215,11 +216,22 @@ func (w *writeFlags) parseMemory(usual uint64) (uint64, error) {
 	if w.memory == "" {
 		return frontend.FitMemory(usual), nil
 	}
-	bytes, err := humanize.ParseBytes(w.memory)
-	if err != nil || bytes < frontend.MinMemory || bytes > maxMemory {
-		return 0, usagef("--memory %s: need a size such as 1GiB, at least %s", w.memory, humanize.IBytes(frontend.MinMemory))
+	bytes, err := sizeFlag("memory", w.memory, frontend.MinMemory, maxMemory)
+	return uint64(bytes), err
+}
+
+// sizeFlag parses the value of a flag that is a size from least to most bytes.
+func sizeFlag(name, text string, least, most int64) (int64, error) {
+	size, err := bytesize.Parse(text)
+	switch {
+	case err != nil:
+		return 0, usagef("--%s: %w", name, err)
+	case size < least:
+		return 0, usagef("--%s %s: need a size of at least %s", name, text, humanize.IBytes(uint64(least)))
+	case size > most:
+		return 0, usagef("--%s %s: need a size of at most %s", name, text, humanize.IBytes(uint64(most)))
 	}
-	return bytes, nil
+	return size, nil
 }
 
 func (w *writeFlags) parse() (relaxed bool, buffers uint64, err error) {
@@ -231,11 +243,8 @@ func (w *writeFlags) parse() (relaxed bool, buffers uint64, err error) {
 	if w.buffers == "" {
 		return w.durability == "fsync", 0, nil
 	}
-	if buffers, err = humanize.ParseBytes(w.buffers); err != nil || buffers < client.MinBuffers || buffers > maxMemory {
-		return false, 0, usagef("--write-buffers %s: need a size such as 128MiB, at least %s",
-			w.buffers, humanize.IBytes(client.MinBuffers))
-	}
-	return w.durability == "fsync", buffers, nil
+	size, err := sizeFlag("write-buffers", w.buffers, client.MinBuffers, maxMemory)
+	return w.durability == "fsync", uint64(size), err
 }
 
 func up(ctx context.Context, cfg node.Config, out io.Writer, log *slog.Logger) error {

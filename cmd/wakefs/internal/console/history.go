@@ -2,16 +2,14 @@ package console
 
 import (
 	"fmt"
-	"math"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/picture"
+	"github.com/wakefs/wakefs/fs/bytesize"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
@@ -109,11 +107,11 @@ func setQuota(r *request) (reply, error) {
 	dir := path.Clean("/" + r.field("folder"))
 	q, args := admin.QuotaRequest{Path: []byte(dir), Remove: r.field("remove") != ""}, []string{"quota", "add", dir}
 	if text := r.field("size"); text != "" {
-		n, err := humanize.ParseBytes(text)
-		if err != nil || n > math.MaxInt64 {
-			return nil, invalid("%q is not a size, such as 10GiB", text)
+		n, err := bytesize.ParseQuota(text)
+		if err != nil {
+			return nil, invalid("%v", err)
 		}
-		q.MaxBytes, args = new(int64(n)), append(args, text)
+		q.MaxBytes, args = &n, append(args, text)
 	}
 	if text := r.field("files"); text != "" {
 		n, err := strconv.ParseInt(text, 10, 64)
