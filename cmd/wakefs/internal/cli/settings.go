@@ -116,17 +116,14 @@ func (s *settings) load(f *pflag.FlagSet) error {
 				err = errOnce
 				break
 			}
-			values := []string{text}
-			if _, list := f.Value.(pflag.SliceValue); list {
-				if values, err = csv.NewReader(strings.NewReader(text)).Read(); err != nil {
-					err = errors.New("need comma-separated values; quote a value that contains a comma or a quote")
-					break
-				}
-			}
-			err = set(f, values)
+			err = setText(f, text)
 		case i >= 0:
 			s.from[f.Name] = origin{fromFile, fmt.Sprintf("%s:%d", s.file, keys[i].line)}
-			err = set(f, keys[i].values)
+			if keys[i].isList {
+				err = set(f, keys[i].values)
+			} else {
+				err = setText(f, keys[i].values[0])
+			}
 		}
 		if err != nil {
 			at := s.from[f.Name]
@@ -143,6 +140,25 @@ func (s *settings) load(f *pflag.FlagSet) error {
 }
 
 var errOnce = errors.New("this applies to a single start: give it on the command line")
+
+// setText assigns the text of a variable, or of a scalar in the file. Commas separate the values
+// of a list.
+func setText(f *pflag.Flag, text string) error {
+	if _, isList := f.Value.(pflag.SliceValue); !isList {
+		return set(f, []string{text})
+	}
+
+	in := csv.NewReader(strings.NewReader(text))
+	in.TrimLeadingSpace = true
+	lines, err := in.ReadAll()
+	values := slices.Concat(lines...)
+	isUnclear := func(v string) bool { return v == "" || v != strings.TrimSpace(v) }
+	if err != nil || len(lines) > 1 || slices.ContainsFunc(values, isUnclear) {
+		return errors.New("need comma-separated values on one line, none of them empty or followed by a space; " +
+			"quote a value that contains a comma or a quote")
+	}
+	return set(f, values)
+}
 
 // set assigns a value, or a list of values, to a flag.
 func set(f *pflag.Flag, values []string) error {
@@ -204,6 +220,7 @@ type key struct {
 	name   string
 	line   int
 	values []string
+	isList bool // otherwise there is one value
 }
 
 // readFile reads the settings file. Errors include line numbers.
@@ -236,6 +253,7 @@ func (s *settings) readFile() ([]key, error) {
 		if k.values, err = values(root[i+1]); err != nil {
 			bad("%w", err)
 		}
+		k.isList = cmp.Or(root[i+1].Alias, root[i+1]).Kind == yaml.SequenceNode
 		keys = append(keys, k)
 	}
 	return keys, all

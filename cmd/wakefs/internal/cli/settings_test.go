@@ -2,9 +2,11 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -191,6 +193,24 @@ func TestServiceData(t *testing.T) {
 		root.SetArgs(strings.Fields(args))
 		if err := root.Execute(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", args, err)
+		}
+	}
+}
+
+// TestListInSettings checks that the file reads a text as the variable of the same name does.
+func TestListInSettings(t *testing.T) {
+	const two, refusal = "allow-run: [a, b]  #", "need comma-separated values"
+	for text, want := range map[string]string{
+		"a": "allow-run: [a]  #", "a,b": two, "a, b": two, `a, "b"`: two, `"a=/x,y"`: "allow-run: ['a=/x,y']  #",
+		"a,": refusal, "a ,b": refusal, "a\nb": refusal, `a"b`: refusal,
+	} {
+		t.Chdir(t.TempDir())
+		for variable, file := range map[string]string{"": "allow-run: " + strconv.Quote(text), text: ""} {
+			t.Setenv("WAKEFS_ALLOW_RUN", variable)
+			out, err := printSettings(t, file)
+			if got := fmt.Sprint(setLines(out), err); !strings.Contains(got, want) {
+				t.Errorf("the variable %q and the file %q: %s", variable, file, got)
+			}
 		}
 	}
 }
