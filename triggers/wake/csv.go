@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/csv"
-	"fmt"
 	"io"
 
 	"github.com/wakefs/wakefs/triggers/wake/internal/tabular"
@@ -33,7 +32,10 @@ func openCSV(r *bufio.Reader, h tabular.Hints) (rowReader, tabular.Layout, error
 
 // findTable skips to the line in which the table begins.
 func (l *lineReader) findTable(h tabular.Hints) (layout tabular.Layout, err error) {
-	sample, end := l.r.Peek(bufferSize / 4) // the next read returns any error again
+	sample, whole, err := l.sample()
+	if err != nil {
+		return layout, err
+	}
 	declared, err := tabular.Declared(sample)
 	if err != nil && h.Separator == 0 {
 		return layout, &badRecord{err}
@@ -44,21 +46,29 @@ func (l *lineReader) findTable(h tabular.Hints) (layout tabular.Layout, err erro
 	if declared != 0 {
 		first = max(first, 2)
 	}
-	if first > 1 && len(sample) > 0 {
+	if first > 1 {
 		if err := l.skipTo(first); err != nil {
 			return layout, err
 		}
-		sample, end = l.r.Peek(min(bufferSize/4, l.r.Size())) // more would hide the end of a small file
-		if len(sample) == 0 && end == io.EOF && h.Line > 0 {
-			return layout, &badRecord{fmt.Errorf("it has no line %d, which HeaderLine names", h.Line)}
+		if sample, whole, err = l.sample(); err != nil {
+			return layout, err
 		}
 	}
 
-	layout, err = tabular.FindCSV(sample, end != nil, l.blank, h)
+	layout, err = tabular.FindCSV(sample, whole, l.blank, h)
 	if err != nil {
 		return layout, &badRecord{err}
 	}
 	return layout, l.skipTo(layout.Line)
+}
+
+// sample returns the next bytes without consuming them, and whether they reach the end of the file.
+func (l *lineReader) sample() (head []byte, whole bool, err error) {
+	head, err = l.r.Peek(min(bufferSize/4, l.r.Size())) // more would hide the end of a small file
+	if err == io.EOF {
+		return head, true, nil
+	}
+	return head, false, err
 }
 
 // skipTo discards the lines above the given one, which need not be valid CSV.

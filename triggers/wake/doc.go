@@ -100,10 +100,11 @@
 //
 // # Text
 //
-// The helpers for text, tables and JSON read UTF-8, UTF-16 and Windows-1252, with or without a byte
-// order mark. [Context.EachCSV] and [Context.EachJSON] refuse text that looks like another code
-// page, such as Shift-JIS or Mac Roman, with [ErrFormat]. That is a guess from the letters, and a
-// file with very few accented ones can pass for Windows-1252.
+// The helpers for text, tables and JSON read UTF-8, or UTF-16 with a byte order mark. Other
+// encodings cannot be told apart, so their bytes are [ErrFormat], with the number of the line. If a
+// function's files have one of them, such as Windows-1252, call [Context.SetEncoding] first.
+//
+// Lines end in \n or \r\n. They end in \r if the first 64 KiB have no \n outside quotes.
 //
 // # Differences from compiled Go
 //

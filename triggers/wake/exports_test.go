@@ -57,9 +57,6 @@ func TestExports(t *testing.T) {
 		{"sep=, padded", "sep=;;;;\n" + entries, statement, ""},
 		{"a separator ends the header", strings.Replace(entries, "Currency", "Currency;", 1), statement, ""},
 		{"a title with another separator", "Report of May, final\n\nk|v\na|1\n", "k|v\na|1", "begins in line 3"},
-		{"one column", "Logger 7\n\ntemp\n21.5\n21.7\n", "temp\n21.5\n21.7", "begins in line 3"},
-		{"labels as wide as the table", "Device,TH-2\nSerial,4711\n\n" + readings, series, "begins in line 4"},
-		{"the same without an empty line", "Device,TH-2\nSerial,4711\n" + readings, series, "begins in line 3"},
 		{"comments above", "# Logger 7, firmware 2\n# rate: 1/min\n" + readings, series, "begins in line 3"},
 		{"a comment as wide as the table", "# Logger 7, firmware 2\n" + readings, series, "begins in line 2"},
 		{"the header is a comment", "# Logger 7\n# " + readings, "# " + series, "begins in line 2"},
@@ -73,6 +70,11 @@ func TestExports(t *testing.T) {
 		{"a plate", "Plate 1,,,\n,,,\n,1,2,3\nA,0.5,0.2,0.9\nB,0.4,0.1,0.7\n", "column1|1|2|3\nA|0.5|0.2|0.9\nB|0.4|0.1|0.7", "line 3"},
 		{"years", "country,2024,2025\nPeru,33.7,34.0\n", "country|2024|2025\nPeru|33.7|34.0", "taken for column names"},
 		{"months", "item,2026-01,2026-02\ntea,3,4\n", "item|2026-01|2026-02\ntea|3|4", ""},
+		{
+			"a long list with a late remark", "name,town,\n" + strings.Repeat("A,B,\n", 40) + ",,\nIris,Corby,moved\nAnn,Ely,\n",
+			"name|town|column3\n" + strings.Repeat("A|B|\n", 40) + "Iris|Corby|moved\nAnn|Ely|", "",
+		},
+		{"a footer of full width", entries + ";;;\nEnd;;;\n", statement + "\nEnd|||", "line 5 looks like a footer"},
 		{"groups", "name,city\nAda,Ulm\n\nBob,Bonn\nCy,Rome\n", "name|city\nAda|Ulm\nBob|Bonn\nCy|Rome", ""},
 	} {
 		for _, file := range []string{tt.file, strings.ReplaceAll(tt.file, "\n", "\r\n")} {
@@ -100,10 +102,19 @@ func TestExportsThatNeedAnOption(t *testing.T) {
 		{"Ada,ada@example.com\nBob,b@example.org\n", data, none, "Ada|ada@example.com\nBob|b@example.org"},
 		{"21.5\n21.7\n", data, none, "21.5\n21.7"},
 		{"1,NA,3\n", data, none, "1|NA|3"},
-		{"Account;12;;\n;;;\n1.2.26;Baker;-3;EUR\n2.2.26;Tea;-1;EUR\n", "line 3: ", none, "1.2.26|Baker|-3|EUR\n2.2.26|Tea|-1|EUR"},
+		{"Account;12;;\n;;;\n1.2.26;Baker;-3;EUR\n2.2.26;Tea;-1;EUR\n", "or in line 3; remove the lines above it, or set HeaderLine, and NoHeader", none, "1.2.26|Baker|-3|EUR\n2.2.26|Tea|-1|EUR"},
 		{"# Logger 7\n1,2.5\n2,3.5\n", "line 2: ", none, "1|2.5\n2|3.5"},
 		{"sample,400.2,390\nA,0.1,0.2\n", "HeaderLine=1 if it is the header", wake.TableOptions{HeaderLine: 1}, "A|0.1|0.2"},
 		{"Unit:,X\nAda,Ulm\n", "looks like a label", wake.TableOptions{HeaderLine: 2, NoHeader: true}, "Ada|Ulm"},
+		{"Logger 7\n\ntemp\n21.5\n21.7\n", "in line 1 or in line 3", wake.TableOptions{HeaderLine: 3}, "21.5\n21.7"},
+		{"Device,TH-2\nSerial,4711\n\nt,v\n10:00,2\n10:01,3\n", "set HeaderLine", wake.TableOptions{HeaderLine: 4}, "10:00|2\n10:01|3"},
+		{"Device,TH-2\nSerial,4711\nt,v\n10:00,2\n10:01,3\n", "set HeaderLine", wake.TableOptions{HeaderLine: 3}, "10:00|2\n10:01|3"},
+		{"Full name,\nNora,call\nTom,mail\nIris,\n", "set HeaderLine", wake.TableOptions{HeaderLine: 1}, "Nora|call\nTom|mail\nIris|"},
+		{
+			"name,town,\nAda,Ulm,\n,,\nIris,Corby,moved\nAnn,Ely,left\n", "set HeaderLine",
+			wake.TableOptions{HeaderLine: 1}, "Ada|Ulm|\nIris|Corby|moved\nAnn|Ely|left",
+		},
+		{"name,town,note\nAda,Ulm,\nBob,Bonn,\n\nIris,Corby\n", "set FooterRows", wake.TableOptions{FooterRows: 1}, "Ada|Ulm|\nBob|Bonn|"},
 		{"a,b;c\n1,2;3\n", "set Separator", wake.TableOptions{Separator: ";"}, "1,2|3"},
 		{"temp\n1,5\n2,5\n", "set Separator", wake.TableOptions{Separator: "tab"}, "1,5\n2,5"},
 		{"t,a,b\n1,2,3\nEnd of data\n", "if it is a footer, set FooterRows", wake.TableOptions{FooterRows: 1}, "1|2|3"},
@@ -145,6 +156,15 @@ func TestWrongTableOptions(t *testing.T) {
 		_, _, err := readTable(t, "Title\n\na,b\n1,2\n3\n", tt.options)
 		if !errors.Is(err, tt.is) || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%+v: %v", tt.options, err)
+		}
+	}
+}
+
+func TestHeaderLineBeyondTheEnd(t *testing.T) {
+	for _, file := range []string{"", "a,b", "a,b\n1,2\n", "a,b\n1,2\n\n\n\n", "a,b\n1,2\n,\n,\n", workbook(t, "", "", "")} {
+		_, _, err := readTable(t, file, wake.TableOptions{HeaderLine: 3})
+		if !errors.Is(err, wake.ErrFormat) || !strings.Contains(err.Error(), "no line 3, which HeaderLine names") {
+			t.Errorf("%.40q: %v", file, err)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func (c *Context) EachLogLine(name string, each func(line LogLine) error) error 
 	if err != nil {
 		return err
 	}
-	return c.plain(name, func(r *bufio.Reader) error {
+	return c.text(name, func(r *bufio.Reader) error {
 		var last time.Time
 		return lines(r, maxLogLine, func(_ int, b []byte) error {
 			l := LogLine{Text: string(b)}

@@ -17,13 +17,13 @@ import (
 // The helpers in this file decode in compiled code and call the script once per record.
 
 // EachLine calls each for every line of a text file, in order, without the line ending (\n or
-// \r\n). It streams, so only one line needs to fit in memory. UTF-16 and Windows-1252 are converted
-// to UTF-8, and a gzip file is decompressed.
+// \r\n). It streams, so only one line needs to fit in memory. A gzip file is decompressed. At a line
+// that is not text in the file's encoding, EachLine returns ErrFormat; see [Context.SetEncoding].
 //
 // If each returns fs.SkipAll, EachLine stops and returns nil. If it returns another error, EachLine
 // stops and returns that error.
 func (c *Context) EachLine(name string, each func(line string) error) error {
-	return c.plain(name, func(r *bufio.Reader) error {
+	return c.text(name, func(r *bufio.Reader) error {
 		return lines(r, 0, func(_ int, line []byte) error { return each(string(line)) })
 	})
 }
@@ -43,7 +43,7 @@ func (c *Context) Grep(name, expr string, each func(Match) error) error {
 	if err != nil {
 		return err
 	}
-	return c.plain(name, func(r *bufio.Reader) error {
+	return c.text(name, func(r *bufio.Reader) error {
 		return lines(r, 0, func(n int, line []byte) error {
 			if m := re.FindSubmatch(line); m != nil {
 				group := make([]string, len(m))
@@ -58,23 +58,24 @@ func (c *Context) Grep(name, expr string, each func(Match) error) error {
 }
 
 // EachCSV calls each for every row of a CSV file that has a header line. A row maps column names to
-// values, which are strings exactly as written. It streams, and handles compression and errors from
-// each as in [Context.EachLine].
+// values, which are strings exactly as written. It streams, and handles encodings, compression and
+// errors from each as in [Context.EachLine].
 //
-// EachCSV detects the encoding (UTF-8, UTF-16 or Windows-1252), the separator (comma, semicolon,
-// tab, vertical bar, or the one in a "sep=" line) and a title above the header. An unnamed column
-// is called "columnN", counting from 1, and a repeated name becomes "name_2". Leading spaces are
-// dropped if every separator is followed by a space; trailing spaces are kept.
+// EachCSV detects the separator (comma, semicolon, tab, vertical bar, or the one in a "sep=" line)
+// and a title above the header. An unnamed column is called "columnN", counting from 1, and a
+// repeated name becomes "name_2". Leading spaces are dropped if every separator is followed by a
+// space; trailing spaces are kept.
 //
 // The call's log says what is skipped: a title, labels and comments above the header, and below it
 // comments and a short footer after an empty line, unless they have the table's width. A row of
-// that width is always delivered, even if the log says that it looks like units or totals.
+// that width is always delivered, even if the log says that it looks like units, totals or a
+// footer. A title or footer with as many values as most rows is an error.
 //
 // A malformed record, such as the last one of a truncated file, is skipped. EachCSV delivers the
 // other rows and then returns ErrFormat with the line number. It gives up after 100 malformed
-// records. If the encoding, separator or header is ambiguous, or the first row looks like data, it
-// returns ErrFormat at once, and names the option of [Context.EachRow] that decides it. In a table
-// of texts alone, a missing header usually goes unnoticed.
+// records. If the separator or header is ambiguous, or the first row looks like data, it returns
+// ErrFormat at once, and names the option of [Context.EachRow] that decides it. In a table of texts
+// alone, a missing header usually goes unnoticed.
 //
 // The file may also be an Excel workbook (.xlsx), whatever its name. EachCSV then reads its first
 // sheet, as described at [Context.EachSheetRow].
@@ -89,18 +90,19 @@ func (c *Context) EachRow(name string, options TableOptions, each func(row map[s
 }
 
 // EachJSON calls each for every object in a JSON file. The file holds either a sequence of objects,
-// as in JSON Lines, or one array of objects. Values are decoded as by encoding/json: numbers become
-// float64, which rounds integers of more than 15 digits. If the file is malformed, EachJSON returns
-// ErrFormat with the record number.
+// as in JSON Lines, or one array of objects. Values are decoded as by encoding/json. A number is a
+// float64, or a json.Number if a float64 would round it, as it would an ID of 19 digits. If the
+// file is malformed, EachJSON returns ErrFormat with the record number.
 //
-// It streams, and handles compression and errors from each as in [Context.EachLine].
+// It streams, and handles encodings, compression and errors from each as in [Context.EachLine].
 func (c *Context) EachJSON(name string, each func(record map[string]any) error) error {
-	return c.records(name, func(r *bufio.Reader) error {
-		return objects(r, false, func(d *json.Decoder) error {
+	return c.text(name, func(r *bufio.Reader) error {
+		return objects(r, func(d *json.Decoder) error {
 			var v map[string]any
 			if err := d.Decode(&v); err != nil {
 				return err
 			}
+			withFloats(v)
 			return callbackResult{each(v)}.err()
 		})
 	})
@@ -127,7 +129,7 @@ func (c *Context) jsonToCSV(src, dst string, columns []string) (rows int, all []
 	if err != nil {
 		return 0, nil, err
 	}
-	err = c.records(src, func(r *bufio.Reader) (err error) {
+	err = c.text(src, func(r *bufio.Reader) (err error) {
 		rows, all, err = jsonToCSV(w, r, columns)
 		return err
 	})
@@ -157,7 +159,7 @@ func jsonToCSV(w io.Writer, r *bufio.Reader, columns []string) (rows int, all []
 	}
 	row := make([]string, len(columns))
 	known := map[string]bool{}
-	err = objects(r, true, func(d *json.Decoder) error {
+	err = objects(r, func(d *json.Decoder) error {
 		keys, values, err := object(d)
 		if err != nil {
 			return err
@@ -258,11 +260,9 @@ func (c callbackResult) err() error {
 func (c callbackResult) Error() string { return c.result.Error() }
 
 // objects calls each once per object in a file, with the decoder positioned at the object.
-func objects(r *bufio.Reader, number bool, each func(*json.Decoder) error) error {
+func objects(r *bufio.Reader, each func(*json.Decoder) error) error {
 	d := json.NewDecoder(r)
-	if number {
-		d.UseNumber()
-	}
+	d.UseNumber()
 	array := false
 	for {
 		b, err := r.Peek(1)
@@ -313,19 +313,9 @@ func objects(r *bufio.Reader, number bool, each func(*json.Decoder) error) error
 	}
 }
 
-// records opens a file and calls read with its decoded text. It adds the file name to format
-// errors.
-func (c *Context) records(name string, read func(*bufio.Reader) error) error {
-	return c.text(name, true, read)
-}
-
-// plain is like records, but passes text of an unknown encoding through instead of failing.
-func (c *Context) plain(name string, read func(*bufio.Reader) error) error {
-	return c.text(name, false, read)
-}
-
-func (c *Context) text(name string, strict bool, read func(*bufio.Reader) error) error {
-	return c.decode(name, func(_ source, r *bufio.Reader) error { return readText(r, strict, read) })
+// text opens a file and calls read with its decoded text. It adds the file name to format errors.
+func (c *Context) text(name string, read func(*bufio.Reader) error) error {
+	return c.decode(name, func(_ source, r *bufio.Reader) error { return c.readText(r, read) })
 }
 
 // A source is a file that is being decoded.
@@ -371,12 +361,12 @@ func inMemory(data []byte) (source, *bufio.Reader) {
 }
 
 // readText calls read with the decoded text of a file, using buffers of the size of r's.
-func readText(r *bufio.Reader, strict bool, read func(*bufio.Reader) error) error {
+func (c *Context) readText(r *bufio.Reader, read func(*bufio.Reader) error) error {
 	plain, err := decompress(r)
 	if err != nil {
 		return err
 	}
-	return read(newText(plain, r.Size(), strict))
+	return read(newText(plain, r.Size(), c.charset.Load()))
 }
 
 // badRecord marks an error in the file's format, as opposed to an I/O error or an error from a

@@ -80,6 +80,10 @@ type table struct {
 	omitted []int                            // those of them that are not delivered
 	logf    func(format string, args ...any) // adds to the call's log
 
+	filled tabular.Tally // of the delivered rows
+	remark int           // the most values in a line of the footer
+	apart  int           // the line from which on the delivered rows look like a footer, or 0
+
 	rows     int    // number of delivered rows
 	last     int    // the line of the last one
 	label    string // its first value
@@ -118,7 +122,7 @@ func (c *Context) openTable(
 		if m := magic(r); workbook || m == zipMagic || m == oleMagic {
 			return use(openWorkbook(f, r, o.Sheet, hints))
 		}
-		return readText(r, true, func(r *bufio.Reader) error { return use(openCSV(r, hints)) })
+		return c.readText(r, func(r *bufio.Reader) error { return use(openCSV(r, hints)) })
 	})
 }
 
@@ -132,7 +136,10 @@ func (t *table) begin(layout tabular.Layout, o TableOptions) error {
 	for first.Line < layout.Line && (err == nil || isSkippedCell(err, layout.Line)) {
 		first, err = t.read()
 	}
+	isPastEnd := err == io.EOF || err == nil && layout.Width == 0 && tabular.Filled(first.Fields) == 0
 	switch {
+	case isPastEnd && o.HeaderLine > 0:
+		return &badRecord{fmt.Errorf("it has no line %d, which HeaderLine names, or nothing from there on", o.HeaderLine)}
 	case err == io.EOF:
 		return nil
 	case isMalformed(err):
@@ -241,20 +248,33 @@ func (t *table) next() ([]string, error) {
 		}
 
 		t.gap = t.gap || row.Gap
-		if max(len(row.Fields), t.width) > 1 && tabular.Filled(row.Fields) == 0 {
+		values := tabular.Filled(row.Fields)
+		if max(len(row.Fields), t.width) > 1 && values == 0 {
 			t.gap = true
 			continue
 		}
 		if tabular.Fits(row.Fields, t.width) {
-			t.rejectFooter()
-			t.spaced = t.spaced || t.gap && t.rows > 0
-			t.rows, t.gap = t.rows+1, false
-			t.label, t.last = cmp.Or(row.Fields...), row.Line
+			t.deliver(row, values)
 			return without(row.Fields[:t.width], t.omitted), nil
 		}
 		t.misfit(row)
 	}
 	return nil, io.EOF
+}
+
+// deliver counts a row with that many values.
+func (t *table) deliver(row tabular.Row, values int) {
+	t.rejectFooter()
+	switch {
+	case 2*values > t.filled.Usual():
+		t.apart = 0
+	case t.gap && t.apart == 0:
+		t.apart = row.Line
+	}
+	t.filled.Add(values)
+	t.spaced = t.spaced || t.gap && t.rows > 0
+	t.rows, t.gap = t.rows+1, false
+	t.label, t.last = cmp.Or(row.Fields...), row.Line
 }
 
 // misfit takes a record that has another width than the table.
@@ -265,11 +285,12 @@ func (t *table) misfit(row tabular.Row) {
 		t.comments = append(t.comments[:min(len(t.comments), 1)], row.Line)
 	case setApart && tabular.IsRemark(row.Fields, t.width) && len(t.footer) < tabular.MaxFooter:
 		t.footer = append(t.footer, row.Line)
+		t.remark = max(t.remark, tabular.Filled(row.Fields))
 	case t.rows > 0 && len(row.Fields) < t.width && tabular.StartsWithText(row.Fields):
 		t.reject(errWidth(row.Line), "if it is a footer, "+tabular.Set("FooterRows"))
-	case len(row.Fields) > t.width && (t.rows == 0 || t.gap):
+	case len(row.Fields) > t.width && (t.rows == 0 || t.gap || t.width == 1):
 		t.reject(errWidth(row.Line), fmt.Sprintf("the header has only %d; if that is a mistake, %s",
-			t.width, tabular.Set("Separator, HeaderLine or FooterRows")))
+			t.width, tabular.Set("Separator, HeaderLine, NoHeader or FooterRows")))
 	default:
 		t.reject(errWidth(row.Line), "")
 	}
@@ -305,6 +326,8 @@ func (t *table) rejectFooter() {
 func (t *table) end() error {
 	if tabular.IsTotal(t.label) {
 		t.logf("line %d looks like a total, but is read as a row; to skip it, %s", t.last, tabular.Set("FooterRows"))
+	} else if t.apart > 0 {
+		t.logf("line %d looks like a footer, but is read as a row; to skip it, %s", t.apart, tabular.Set("FooterRows"))
 	}
 	switch len(t.comments) {
 	case 1:
@@ -312,7 +335,8 @@ func (t *table) end() error {
 	case 2:
 		t.logf("comments are skipped, the first in line %d and the last in line %d", t.comments[0], t.comments[1])
 	}
-	if t.width == 2 && len(t.footer) >= t.rows { // they may be a list below its labels
+	mayBeList := t.width == 2 && len(t.footer) >= t.rows // below its labels
+	if mayBeList || t.remark >= t.filled.Usual() {
 		t.rejectFooter()
 	}
 	if len(t.footer) > 0 {

@@ -33,7 +33,6 @@ func TestCSVDialects(t *testing.T) {
 	const want = "[map[city:Ulm, Söflingen name:José price:2.50] map[city:Bonn name:Ann price:10]]"
 	semicolons := "name;city;price\nJosé;Ulm, Söflingen;2.50\nAnn;Bonn;10\n"
 	tabs := strings.ReplaceAll(semicolons, ";", "\t")
-	latin := strings.NewReplacer("é", "\xe9", "ö", "\xf6")
 	for name, content := range map[string]string{
 		"as it is":              people,
 		"byte order mark":       "\ufeff" + people,
@@ -43,11 +42,8 @@ func TestCSVDialects(t *testing.T) {
 		"semicolons":            semicolons,
 		"tabs":                  tabs,
 		"bars":                  strings.ReplaceAll(semicolons, ";", "|"),
-		"Windows-1252":          latin.Replace(people),
 		"UTF-16":                inUTF16("\ufeff"+tabs, true),
 		"UTF-16, high first":    inUTF16("\ufeff"+tabs, false),
-		"UTF-16 without mark":   inUTF16(people, true),
-		"UTF-16, high, no mark": inUTF16(people, false),
 		"sep line":              "sep=;\r\n" + semicolons,
 		"sep line, quoted":      "\"SEP=,\"\n" + people,
 		"sep line of a tab":     "sep=\t\n" + tabs,
@@ -104,7 +100,6 @@ func TestUnusualCSV(t *testing.T) {
 		{"sep=;\n", "[]"},
 		{"a;b\n", "[]"},
 		{"x\n\"“CAFÉ”\"\n", "[map[x:“CAFÉ”]]"},
-		{"x\n\x93CAF\xc9\x94\n", "[map[x:“CAFÉ”]]"},
 	} {
 		if got, err := rows(t, tt.text); err != nil || got != tt.want {
 			t.Errorf("%q: %s, %v", tt.text, got, err)
@@ -128,20 +123,10 @@ func TestAmbiguousCSV(t *testing.T) {
 			"Details,,,Values\nname,city,day,price\nJosé,Ulm,2026-01-02,2\n",
 			`line 1: "Details,,,Values" lacks column names, but line 2 has them; remove one of the two lines, or set HeaderLine=2` + where,
 		},
-		{"a,b\nÄ,ö\nJos\xe9,2\n", `line 3: "Jos\xe9" is not UTF-8, unlike the rest of the file; save the file as UTF-8`},
-		{"a,b\n1,W\xb3adys\xb3aw\n", `line 2: "W\xb3adys\xb3aw" is neither UTF-8 nor Windows-1252; save the file as UTF-8`},
-		{
-			"a,b\n1,\xcc\xee\xf1\xea\xe2\xe0\n",
-			`line 2: "\xcc\xee\xf1\xea\xe2\xe0" is neither UTF-8 nor Windows-1252; save the file as UTF-8`,
-		},
-		{
-			"a,b\n1,\xc1\xc0\xbe\xb9\xb6\xf4\n",
-			`line 2: "\xc1\xc0\xbe\xb9\xb6\xf4" is neither UTF-8 nor Windows-1252; save the file as UTF-8`,
-		},
 		{"a;b\n1;2,5\n2;3,5;x\n", "record on line 3: wrong number of fields"},
 		{
 			"a\n1,2\n3,4\n", "record on line 2: wrong number of fields (the first of 2 skipped records); " +
-				"the header has only 1; if that is a mistake, set Separator, HeaderLine or FooterRows" + where,
+				"the header has only 1; if that is a mistake, set Separator, HeaderLine, NoHeader or FooterRows" + where,
 		},
 		{"sep=;\na;b\n1\n", "record on line 3: wrong number of fields"},
 	} {
@@ -200,6 +185,9 @@ func TestLongTables(t *testing.T) {
 		for name, row := range map[string]string{"UTF-8": "é€𝄞,1\n", "Windows-1252": "\xe9 \x80,1\n"} {
 			w := waketest.New(t, map[string]string{"/f": "a,b\n" + strings.Repeat(row, n)})
 			want := map[string]string{"UTF-8": "é€𝄞", "Windows-1252": "é €"}[name]
+			if err := w.SetEncoding(name); err != nil {
+				t.Fatal(err)
+			}
 			count, limit := 0, uint64(0)
 			var before, now runtime.MemStats
 			runtime.GC()
@@ -229,10 +217,8 @@ func TestLongTables(t *testing.T) {
 
 func TestTextEncodings(t *testing.T) {
 	for name, content := range map[string]string{
-		"UTF-16":       inUTF16("\ufeffGärten\r\nund Häuser", true),
-		"no mark":      inUTF16("Gärten\r\nund Häuser", false),
-		"Windows-1252": "G\xe4rten\r\nund H\xe4user",
-		"UTF-8":        "Gärten\nund Häuser\n",
+		"UTF-16": inUTF16("\ufeffGärten\r\nund Häuser", true),
+		"UTF-8":  "Gärten\nund Häuser\n",
 	} {
 		w := waketest.New(t, map[string]string{"/f": content})
 		words, err := w.Words("/f")
@@ -258,13 +244,6 @@ func TestTextEncodings(t *testing.T) {
 	if err != nil || records != 1 {
 		t.Error(records, err)
 	}
-	// In plain text, an unknown encoding is not an error: the bytes pass through.
-	w = waketest.New(t, map[string]string{"/f": "ä b\xffc\n\x00\x01\xe4"})
-	var got []string
-	if err := w.EachLine("/f", func(line string) error { got = append(got, line); return nil }); err != nil ||
-		fmt.Sprintf("%q", got) != `["ä b\xffc" "\x00\x01\xe4"]` {
-		t.Errorf("%q, %v", got, err)
-	}
 }
 
 func TestWordsWithMarks(t *testing.T) {
@@ -272,35 +251,5 @@ func TestWordsWithMarks(t *testing.T) {
 	words, err := w.Words("/f")
 	if err != nil || fmt.Sprint(words) != "map[résumé:2 हिन्दी:1]" {
 		t.Errorf("%v, %v", words, err)
-	}
-}
-
-// TestOtherCodePages checks that text which is also valid as Windows-1252 is not taken for it, and
-// that similar text in Windows-1252 is.
-func TestOtherCodePages(t *testing.T) {
-	for name, text := range map[string]string{
-		"Shift-JIS, kanji":      "a,b\r\n\x8e\x52\x93\x63,\x93\x8c\x8b\x9e\r\n",
-		"Shift-JIS, katakana":   "a,b\r\n1,\x83\x65\x83\x58\x83\x67\r\n",
-		"Mac Roman, é":          "a,b\nJos\x8e,1\n",
-		"Mac Roman, á":          "a,b\nBogot\x87,1\n",
-		"Mac Roman, ö, classic": "a,b\rK\x9aln,1\r",
-		"Mac Roman, ü":          "a,b\nM\x9fnchen,1\n",
-	} {
-		if got, err := rows(t, text); !errors.Is(err, wake.ErrFormat) || !strings.Contains(err.Error(), "save the file as UTF-8") {
-			t.Errorf("%s: %s, %v", name, got, err)
-		}
-		if got, err := wake.DecodeText([]byte(text)); !errors.Is(err, wake.ErrFormat) {
-			t.Errorf("%s: %s, %v", name, got, err)
-		}
-	}
-	for text, want := range map[string]string{
-		"\x8ai\x9aka,\x8ei\x9eek\r\n":           "Šiška,Žižek\n",
-		"\x93I\x92m\x94 \x96 it\x92s 5\x80\x85": "“I’m” – it’s 5€…",
-		"l\x92\xe9t\xe9 au c\x9cur, \x8cuvre":   "l’été au cœur, Œuvre",
-		"Jos\xe9\rK\xf6ln 5 \x80\r":             "José\nKöln 5 €\n",
-	} {
-		if got, err := wake.DecodeText([]byte(text)); got != want || err != nil {
-			t.Errorf("%s: %s, %v", want, got, err)
-		}
 	}
 }

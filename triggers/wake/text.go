@@ -16,18 +16,25 @@ import (
 // compression are handled as in [Context.EachLine].
 func (c *Context) ReadText(name string) (string, error) {
 	var all []byte
-	err := c.plain(name, func(r *bufio.Reader) (err error) {
+	err := c.text(name, func(r *bufio.Reader) (err error) {
 		all, err = io.ReadAll(r)
 		return err
 	})
-	return strings.ReplaceAll(string(all), "\r\n", "\n"), err
+	if err != nil {
+		return "", err
+	}
+	return strings.ReplaceAll(string(all), "\r\n", "\n"), nil
 }
 
 // DecodeText is like [Context.ReadText] for text that is not a file, such as a member of an
-// archive. It does not decompress. It returns ErrFormat if the text is not UTF-8, UTF-16 or
-// Windows-1252.
-func DecodeText(data []byte) (string, error) {
-	all, err := io.ReadAll(newText(bytes.NewReader(data), bufferSize, true))
+// archive. It does not decompress.
+func (c *Context) DecodeText(data []byte) (string, error) { return decodeText(data, c.charset.Load()) }
+
+// DecodeText is like [Context.DecodeText], but text without a byte order mark must be UTF-8.
+func DecodeText(data []byte) (string, error) { return decodeText(data, nil) }
+
+func decodeText(data []byte, unmarked *charset) (string, error) {
+	all, err := io.ReadAll(newText(bytes.NewReader(data), bufferSize/4, unmarked))
 	if bad, ok := err.(*badRecord); ok {
 		return "", bad.format()
 	}
@@ -116,7 +123,7 @@ const maxWord = 64
 
 // Words counts how often each word occurs in a text file. A word is a run of letters, combining
 // marks and digits that is 2 to 64 bytes long. Words are converted to lowercase and normalized to
-// Unicode NFC. Invalid bytes separate words. Words streams the file.
+// Unicode NFC. Words streams the file, which it decodes as [Context.EachLine] does.
 func (c *Context) Words(name string) (map[string]int, error) {
 	counts := map[string]int{}
 	word := make([]byte, 0, maxWord+utf8.UTFMax)
@@ -126,9 +133,9 @@ func (c *Context) Words(name string) (map[string]int, error) {
 		}
 		word = word[:0]
 	}
-	err := c.plain(name, func(r *bufio.Reader) error {
+	err := c.text(name, func(r *bufio.Reader) error {
 		for {
-			ch, size, err := r.ReadRune()
+			ch, _, err := r.ReadRune()
 			if err == io.EOF {
 				end()
 				return nil
@@ -137,7 +144,7 @@ func (c *Context) Words(name string) (map[string]int, error) {
 				return err
 			}
 			switch {
-			case ch == utf8.RuneError && size == 1, !unicode.In(ch, unicode.Letter, unicode.Digit, unicode.Mark):
+			case !unicode.In(ch, unicode.Letter, unicode.Digit, unicode.Mark):
 				end()
 			case len(word) <= maxWord:
 				word = utf8.AppendRune(word, unicode.ToLower(ch))

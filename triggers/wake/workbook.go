@@ -30,8 +30,10 @@ func (c *Context) Sheets(name string) (sheets []string, err error) {
 // is the first one that is not hidden. The header, the rows and errors are as in [Context.EachCSV].
 //
 // A date is "2026-01-31", a time "14:30:00", both "2026-01-31T14:30:00", and a duration "36:00:00".
-// Other numbers are not formatted: 15 % is "0.15". A formula has the value that was saved with it,
-// and a row in which it has none counts as malformed. A merged cell has its value at the top left.
+// They are exact to the millisecond, and keep what the cell's format hides, such as the time of a
+// date. Other numbers are not formatted: 15 % is "0.15". A formula has the value that was saved
+// with it, and a row in which it has none counts as malformed. A merged cell has its value at the
+// top left.
 //
 // EachSheetRow streams the rows, but keeps the workbook's distinct texts in memory. It returns
 // ErrFormat if they exceed 32 MiB.
@@ -107,11 +109,7 @@ func openSheet(book *xlsx.Book, name string, h tabular.Hints) (_ rowReader, l ta
 	}
 
 	rows := &sheetRows{sheet: sheet}
-	sample := rows.sample(h.Line)
-	if len(sample) == 0 && h.Line > 1 && rows.ahead[0].err == io.EOF {
-		return nil, l, &badRecord{fmt.Errorf("it has no row %d, which HeaderLine names", h.Line)}
-	}
-	if l, err = tabular.Find(sample, h); err != nil {
+	if l, err = tabular.Find(rows.sample(h.Line), h); err != nil {
 		return nil, l, &badRecord{err}
 	}
 	return rows.read, l, nil

@@ -89,14 +89,18 @@ func TestWorkbooksOfPrograms(t *testing.T) {
 // workbook returns an .xlsx file whose sheet has the header a, b and then the given rows. Style 1
 // has the given number format.
 func workbook(t *testing.T, rows, shared, format string) string {
+	return workbookOf(t, `<row><c t="str"><v>a</v></c><c t="str"><v>b</v></c></row>`+rows, shared, format)
+}
+
+// workbookOf is like workbook, without the header.
+func workbookOf(t *testing.T, rows, shared, format string) string {
 	var b strings.Builder
 	z := zip.NewWriter(&b)
 	for name, content := range map[string]string{
 		"xl/workbook.xml": `<x:workbook><x:sheets><x:sheet name="S" r:id="s"/></x:sheets></x:workbook>`,
 		"xl/_rels/workbook.xml.rels": `<Relationships><Relationship Id="s" Type="x/worksheet" Target="/xl/S.xml"/>` +
 			`<Relationship Type="x/sharedStrings" Target="t.xml"/><Relationship Type="x/styles" Target="f.xml"/></Relationships>`,
-		"xl/s.xml": `<worksheet><sheetData><row><c t="str"><v>a</v></c><c t="str"><v>b</v></c></row>` + rows +
-			`</sheetData></worksheet>`,
+		"xl/s.xml": `<worksheet><sheetData>` + rows + `</sheetData></worksheet>`,
 		"xl/t.xml": "<sst>" + shared + "</sst>",
 		"xl/f.xml": `<styleSheet><numFmts><numFmt numFmtId="164" formatCode='` + format + `'/></numFmts>` +
 			`<cellStyleXfs><xf numFmtId="14"/></cellStyleXfs><cellXfs><xf/><xf numFmtId="164"/></cellXfs></styleSheet>`,
@@ -115,17 +119,38 @@ func workbook(t *testing.T, rows, shared, format string) string {
 	return b.String()
 }
 
+// TestNumberFormats checks that a format says what a number means, but hides no part of it.
 func TestNumberFormats(t *testing.T) {
-	for format, want := range map[string]string{
-		`General`: "46053.75", `0.00E+00`: "46053.75", `#,##0 "days"`: "46053.75", `0 kms`: "46053.75",
-		`[Red][$$-409]General\d`: "46053.75", `@`: "46053.75",
-		`d/m/yy`: "2026-01-31", `mmm`: "2026-01-31", `[$-F800]dddd\,\ mmmm\ dd`: "2026-01-31", `yyyy"年"m"月";@`: "2026-01-31",
-		`h:mm AM/PM`: "18:00:00", `mm:ss.0`: "18:00:00", `YYYY-MM-DD HH:MM:SS.000`: "2026-01-31T18:00:00",
-		`[h]:mm`: "1105290:00:00",
+	const stamp = "2026-01-31T18:00:00"
+	for _, tt := range []struct {
+		formats []string
+		want    map[string]string // by the stored number
+	}{
+		{
+			[]string{`General`, `0.00E+00`, `#,##0 "days"`, `0 kms`, `[Red][$$-409]General\d`, `@`},
+			map[string]string{"46053.75": "46053.75"},
+		},
+		{
+			[]string{`d/m/yy`, `mmm`, `[$-F800]dddd\,\ mmmm\ dd`, `yyyy"年"m"月";@`},
+			map[string]string{"46053": "2026-01-31", "46052.9999999999": "2026-01-31", "46053.75": stamp},
+		},
+		{
+			[]string{`h:mm AM/PM`, `mm:ss.0`},
+			map[string]string{
+				"0": "00:00:00", "0.75": "18:00:00", "1": "24:00:00", "0.9999999999": "24:00:00", "1.5": "36:00:00",
+				"-0.25": "-06:00:00", "46053.75": stamp, "46053": "2026-01-31T00:00:00",
+			},
+		},
+		{[]string{`YYYY-MM-DD HH:MM:SS.000`}, map[string]string{"46053.75": stamp}},
+		{[]string{`[h]:mm`}, map[string]string{"46053.75": "1105290:00:00"}},
 	} {
-		got := sheetText(t, workbook(t, `<row><c s="1"><v>46053.75</v></c><c><v>2</v></c></row>`, "", format), "")
-		if got != "a:"+want+" b:2\n" {
-			t.Errorf("%s: %s, want %s", format, got, want)
+		for _, format := range tt.formats {
+			for stored, want := range tt.want {
+				got := sheetText(t, workbook(t, `<row><c s="1"><v>`+stored+`</v></c><c><v>2</v></c></row>`, "", format), "")
+				if got != "a:"+want+" b:2\n" {
+					t.Errorf("%s as %s: %s, want %s", stored, format, got, want)
+				}
+			}
 		}
 	}
 }

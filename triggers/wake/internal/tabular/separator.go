@@ -39,13 +39,19 @@ func FindCSV(sample []byte, whole bool, skipped int, h Hints) (Layout, error) {
 
 	var best, rival *reading
 	for _, separator := range candidates {
+		h.spaced = spaced(sample, separator)
 		r := read(sampleRows(sample, separator, whole, skipped), separator, h)
-		r.Spaced = spaced(sample, separator)
 		switch {
+		case len(bytes.Trim(sample, string(separator)+" \r\n")) == 0: // only empty rows
+			return r.Layout, nil
 		case best == nil, r.rank() > best.rank():
 			best, rival = &r, nil
-		case r.rank() < best.rank():
+		case r.rank() < best.rank(), r.sure == titled && r.Line > best.Line:
+		case r.sure == titled && r.Line < best.Line: // the other reading takes rows for a title
+			best, rival = &r, nil
 		case r.sure <= irregular && r.Width > best.Width, r.sure > irregular && best.Spaced:
+			best, rival = &r, nil
+		case r.sure == irregular && r.Width > 1 && best.mayBeProse():
 			best, rival = &r, nil
 		case r.sure > irregular:
 			rival = &r
@@ -58,6 +64,11 @@ func FindCSV(sample []byte, whole bool, skipped int, h Hints) (Layout, error) {
 			rival.Separator, Set("Separator"))
 	}
 	return best.Layout, best.doubt
+}
+
+// mayBeProse reports whether a table may only be texts that are split at their commas.
+func (r *reading) mayBeProse() bool {
+	return r.Spaced && r.Width > 1 && (r.doubt != nil || hasSeparator(r.table[0].Fields, r.Separator))
 }
 
 // rank orders the readings of a sample. Decimal commas can make a file look regular when it is
@@ -98,8 +109,16 @@ func hasSeparator(record []string, own rune) bool {
 	return false
 }
 
-// spaced reports whether every separator is followed by a space. In that case it is either
-// punctuation in prose, or the space is part of the separator.
+// spaced reports whether every separator outside quotes is followed by a space. In that case it is
+// either punctuation in prose, or the space is part of the separator.
 func spaced(sample []byte, comma rune) bool {
-	return comma != '\t' && bytes.Count(sample, []byte(string(comma))) == bytes.Count(sample, []byte(string(comma)+" "))
+	quoted, after := false, false
+	for _, c := range string(sample) {
+		if after && c != ' ' {
+			return false
+		}
+		quoted = quoted != (c == '"')
+		after = c == comma && !quoted
+	}
+	return comma != '\t' && !after
 }

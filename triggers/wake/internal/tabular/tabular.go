@@ -26,6 +26,8 @@ type Hints struct {
 	Separator rune
 	Line      int  // where the table begins
 	NoHeader  bool // its first row is data
+
+	spaced bool // see Layout.Spaced; FindCSV sets it for each separator
 }
 
 // A Layout says how to read a table.
@@ -71,14 +73,14 @@ const (
 
 // read finds the table in rows.
 func read(rows []Row, separator rune, h Hints) reading {
-	r := reading{Layout: Layout{Separator: separator, Line: max(1, h.Line)}}
+	r := reading{Layout: Layout{Separator: separator, Spaced: h.spaced, Line: max(1, h.Line)}}
 	if len(rows) == 0 {
 		return r
 	}
 
 	start := 0
 	if h.Line == 0 {
-		start, r.doubt = belowTitle(rows, h.NoHeader)
+		start, r.doubt = belowTitle(rows, h)
 	}
 	r.table = rows[start:]
 	r.Line, r.Width = r.table[0].Line, width(r.table)
@@ -87,7 +89,7 @@ func read(rows []Row, separator rune, h Hints) reading {
 	}
 
 	switch {
-	case misfits(r.table) > 0, footerStart(r.table) < len(r.table):
+	case misfits(r.table) > 0, footerStart(r.table) < len(r.table), r.mayBeProse():
 		r.sure = irregular
 	case r.Width == 1:
 		r.sure = single
@@ -235,3 +237,23 @@ func Filled(fields []string) (n int) {
 	}
 	return n
 }
+
+// A Tally counts rows by their number of filled cells.
+type Tally struct {
+	rows  map[int]int
+	usual int
+}
+
+// Add counts a row with that many filled cells.
+func (t *Tally) Add(filled int) {
+	if t.rows == nil {
+		t.rows = map[int]int{}
+	}
+	t.rows[filled]++
+	if lead := t.rows[filled] - t.rows[t.usual]; lead > 0 || lead == 0 && filled > t.usual {
+		t.usual = filled
+	}
+}
+
+// Usual returns how many filled cells most rows have: the larger number in a tie, and 0 without rows.
+func (t *Tally) Usual() int { return t.usual }

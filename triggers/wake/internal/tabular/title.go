@@ -1,27 +1,36 @@
 package tabular
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 )
 
-// belowTitle returns the index of the row in which the table begins: the last one that has only a
-// title, labels and comments above it. The error says that the rows hold two tables.
-func belowTitle(rows []Row, noHeader bool) (start int, err error) {
-	first := belowComments(rows, noHeader)
+// maxLabels is the number of lines above a header that may outnumber the rows of its table.
+const maxLabels = 10
+
+// belowTitle returns the index of the row in which the table begins: the last one that stands out
+// from a title, labels and comments above it. The error says that those lines could be rows, or
+// that the sample holds two tables.
+func belowTitle(rows []Row, h Hints) (start int, doubt error) {
+	first := belowComments(rows, h.NoHeader)
 	start = first
 	for i := first + 1; i < len(rows); i++ {
 		above, table := rows[first:i], rows[i:]
-		if !beginsTable(above, table, noHeader) {
+		if !beginsTable(above, table, h.NoHeader) {
 			continue
 		}
 
 		last := above[len(above)-1].Fields
 		wider := Filled(table[0].Fields) > mostFilled(above)
+		isList := len(above) > maxLabels && mostFilled(above) >= usualFilled(rows[first:])
 		switch {
-		case !holdsTable(above, wider):
-			start = i
+		case !holdsTable(above, wider) && (!isList || hasHeader(table)):
+			start, doubt = i, nil
+			if isList || couldBeRows(above, table, h) {
+				doubt = errTwoBeginnings(above, table, h.NoHeader)
+			}
 		case len(last) == len(table[0].Fields): // the table goes on
 		case isFooter(table, len(last)) && !hasNumbersBelow(table):
 		default:
@@ -29,7 +38,55 @@ func belowTitle(rows []Row, noHeader bool) (start int, err error) {
 				table[0].Line, rows[start].Line, Set("HeaderLine to one of the two"))
 		}
 	}
-	return start, nil
+	return start, doubt
+}
+
+func errTwoBeginnings(above, table []Row, noHeader bool) error {
+	option := "HeaderLine"
+	if !noHeader && firstRow(table) == isData {
+		option += ", and NoHeader if it has no header"
+	}
+	return fmt.Errorf("the table could begin in line %d or in line %d; remove the lines above it, or %s",
+		above[0].Line, table[0].Line, Set("%s", option))
+}
+
+// couldBeRows reports whether the lines above a table could be its header and its first rows. It
+// has the last word on skipping them: the other rules only propose where a table begins.
+func couldBeRows(above, table []Row, h Hints) bool {
+	most, usual := mostFilled(above), cmp.Or(usualFilled(body(table)), Filled(table[0].Fields))
+	// With spaces after them, the separators may be the commas of a single column.
+	isShort := !h.spaced && !slices.ContainsFunc(above, func(r Row) bool { return len(r.Fields) >= width(table) })
+	switch {
+	case most >= usual:
+		return true
+	case h.NoHeader:
+		leading := commonKind(table, 0) // the lines begin with a text
+		return !isShort && leading != number && leading != date
+	case firstRow(table) == isData:
+		return true
+	case hasHeader(table):
+		return false
+	}
+
+	// Only their empty cells tell the lines from a list whose last columns have no names.
+	if table[0].Gap && (len(above) == 1 || isShort) {
+		return 2*most > usual
+	}
+	return 2*most >= usual
+}
+
+// hasHeader reports whether the first row of a table names the values below it, beyond doubt.
+func hasHeader(table []Row) bool {
+	verdict := firstRow(table)
+	return verdict == isHeader || verdict == isSeries
+}
+
+func usualFilled(rows []Row) int {
+	var t Tally
+	for _, r := range rows {
+		t.Add(Filled(r.Fields))
+	}
+	return t.Usual()
 }
 
 // belowComments returns the index of the first row that does not begin with #, or of the last one
@@ -70,20 +127,21 @@ func beginsTable(above, table []Row, noHeader bool) bool {
 		return false
 	}
 	if values < 2 { // a single column
-		return !noHeader && head.Gap && len(head.Fields) == 1 && areLabels(above) && changesKind(above, table) &&
-			StartsWithText(head.Fields)
+		isDoubleSpaced := !slices.ContainsFunc(table, func(r Row) bool { return !r.Gap })
+		isApart := head.Gap && (len(above) == 1 && !isDoubleSpaced || changesKind(above, table))
+		return !noHeader && isApart && len(head.Fields) == 1 && areLabels(above) && StartsWithText(head.Fields)
 	}
 
 	if len(table) == 1 { // a statement without entries
 		return !noHeader && head.Gap && areNames(head.Fields) && values > 2 && areLabels(above) &&
-			len(above) <= MaxFooter && !hasNumbersBelow(above) && (len(above) > 1 || most == 1)
+			len(above) <= maxLabels && !hasNumbersBelow(above) && (len(above) > 1 || most == 1)
 	}
 
 	verdict := firstRow(table)
 	switch {
 	case noHeader || verdict == isData:
-		apart := head.Gap || noHeader && !sameWidth
-		return apart && values > most && (!sameWidth || values >= 2*most) && !slices.ContainsFunc(above, startsWithValue)
+		apart := head.Gap || noHeader && !sameWidth || most == 1 && len(head.Fields) > 2
+		return apart && values > most && !slices.ContainsFunc(above, startsWithValue)
 	case !areNames(head.Fields):
 		return verdict != isUnknown && values > most && (head.Gap || most == 1 && (!sameWidth || hasWords(above)))
 	case values > most:
@@ -97,7 +155,7 @@ func beginsTable(above, table []Row, noHeader bool) bool {
 // isTitle reports whether the rows directly above a header are clearly no header themselves.
 func isTitle(above, table []Row) bool {
 	if mostFilled(above) == 1 {
-		return hasWords(above) || len(above[0].Fields) > 2 || hasNumbersBelow(table)
+		return hasWords(above) || len(table[0].Fields) > 2 || hasNumbersBelow(table)
 	}
 	distinct := len(above) > 1 || Filled(table[0].Fields) > 3 || areMarked(above)
 	return areLabels(above) && distinct && hasNumbersBelow(table)

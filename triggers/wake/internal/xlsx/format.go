@@ -96,6 +96,23 @@ func parseFormat(code string) (f format) {
 // maxDays is above the number of 9999-12-31, the last date.
 const maxDays = 2_958_466
 
+// longestDuration tells a duration from a timestamp in a cell that shows only a time, in days. As a
+// date, it is in 1927.
+const longestDuration = 10_000
+
+const msPerDay = 86_400_000
+
+// showing returns the format that shows all of a value in milliseconds, of which f may hide a part.
+func (f format) showing(ms int64) format {
+	switch {
+	case f == asDate && ms%msPerDay != 0, f == asTime && ms >= longestDuration*msPerDay:
+		return asDateTime
+	case f == asTime && (ms < 0 || ms >= msPerDay):
+		return asDuration
+	}
+	return f
+}
+
 // apply returns a stored number as text: a date or time in ISO 8601, and any other number with the
 // 15 digits that spreadsheets keep.
 func (f format) apply(stored string, from1904 bool) string {
@@ -106,7 +123,8 @@ func (f format) apply(stored string, from1904 bool) string {
 	case f == asNumber || !(math.Abs(v) < maxDays):
 		return number(stored, v)
 	}
-	ms := int64(math.Round(v * 86_400_000))
+	ms := int64(math.Round(v * msPerDay))
+	f = f.showing(ms)
 	if f == asDuration {
 		sign := ""
 		if ms < 0 {

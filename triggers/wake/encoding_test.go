@@ -1,0 +1,136 @@
+package wake_test
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"testing"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/wake/waketest"
+)
+
+// readers returns what each helper for text makes of the file /f, or its error.
+func readers(c *wake.Context) map[string]string {
+	results := map[string]string{}
+	note := func(name string, value any, err error) {
+		results[name] += fmt.Sprint(value)
+		if errors.Is(err, wake.ErrFormat) {
+			results[name] = err.Error()
+		}
+	}
+	add := func(name string, value any) error {
+		note(name, value, nil)
+		return nil
+	}
+
+	text, err := c.ReadText("/f")
+	note("ReadText", text, err)
+	data, _ := c.ReadFile("/f") // ReadText has found it
+	text, err = c.DecodeText(data)
+	note("DecodeText", text, err)
+	words, err := c.Words("/f")
+	note("Words", words, err)
+	note("EachLine", "", c.EachLine("/f", func(line string) error { return add("EachLine", line) }))
+	note("Grep", "", c.Grep("/f", ".", func(m wake.Match) error { return add("Grep", m.Text) }))
+	note("EachLogLine", "", c.EachLogLine("/f", func(l wake.LogLine) error { return add("EachLogLine", l.Text) }))
+	note("EachCSV", "", c.EachCSV("/f", func(row map[string]string) error { return add("EachCSV", row) }))
+	return results
+}
+
+// TestEncodings checks that all readers refuse a file until its encoding is named, and that a byte
+// order mark overrides that name.
+func TestEncodings(t *testing.T) {
+	for _, tt := range []struct {
+		name, file, word string
+		line             int
+	}{
+		{"windows-1252", "a\nk\xf6ln\n", "köln", 2},
+		{"CP1250", "a\r\n\xe8esk\xe1\r\n", "česká", 2},
+		{"windows-1254", "a\rb\ry\xfdlmaz\r", "yılmaz", 3},
+		{"koi8-r", "a\n\xc4\xc1", "да", 2},
+		{"macintosh", "a\njos\x8e\n", "josé", 2},
+		{"Shift_JIS", "a\n\x93\x8c\x8b\x9e\n", "東京", 2},
+		{"utf-16le", inUTF16("a\nb\nulm\n", true), "ulm", 1},
+		{"latin1", "a\n" + strings.Repeat("bonn\n", 1000) + "k\xf6ln\n", "köln", 1002},
+	} {
+		w := waketest.New(t, map[string]string{"/f": tt.file})
+		want := fmt.Sprintf("line %d is not UTF-8 text; save the file as UTF-8; if all files have another encoding, "+
+			"set Encoding (with Context.SetEncoding, or as the function's parameter)", tt.line)
+		for reader, got := range readers(w.Context) {
+			if !strings.HasSuffix(got, want) {
+				t.Errorf("%s of %s: %.200s", reader, tt.name, got)
+			}
+		}
+
+		text := "a\n" + tt.word + "\n"
+		for _, file := range []string{tt.file, "\ufeff" + text, inUTF16("\ufeff"+text, true), inUTF16("\ufeff"+text, false)} {
+			w = waketest.New(t, map[string]string{"/f": file})
+			if err := w.SetEncoding(tt.name); err != nil {
+				t.Fatal(err)
+			}
+			for reader, got := range readers(w.Context) {
+				if !strings.Contains(got, tt.word) {
+					t.Errorf("%s of %.40q as %s: %.200s", reader, file, tt.name, got)
+				}
+			}
+		}
+	}
+}
+
+func TestBytesThatAnEncodingLacks(t *testing.T) {
+	for _, tt := range []struct{ name, file, want string }{
+		{"", "\ufeffa\n\xe9\n", "line 2 is not UTF-8 text"},
+		{"UTF-8", "a\nb\n\xc3", "line 3 is not UTF-8 text"},
+		{"shift_jis", "a\n\x93\n", "line 2 is not shift_jis text"},
+		{"windows-1253", "a\nb\n\xff\n", "line 3 is not windows-1253 text"},
+		{"windows-1252", inUTF16("a\nb\n", false), "line 1 is not windows-1252 text"},
+	} {
+		w := waketest.New(t, map[string]string{"/f": tt.file})
+		if err := errors.Join(w.SetEncoding("koi8-r"), w.SetEncoding(tt.name)); err != nil {
+			t.Fatal(err)
+		}
+		for reader, got := range readers(w.Context) {
+			if !strings.Contains(got, tt.want) {
+				t.Errorf("%s of %q as %s: %s", reader, tt.file, tt.name, got)
+			}
+		}
+	}
+
+	for _, name := range []string{"ansi", "iso-2022-kr"} {
+		err := waketest.New(t, nil).SetEncoding(name)
+		if !errors.Is(err, fs.ErrInvalid) || !errors.As(err, new(*wake.PermanentError)) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestLineEndings(t *testing.T) {
+	crashed := strings.Repeat("a\n", 200) + "\x00\x00b\n"
+	for file, want := range map[string]string{
+		"a\rb\r": "a\nb\n", "a\r\nb\r\n": "a\nb\n", "a\r\"b\r\nc\nd\"\r\r": "a\n\"b\nc\nd\"\n\n",
+		"1%\r2%\na\n": "1%\r2%\na\n", "a\r\n1%\r2%\r\n": "a\n1%\r2%\n", crashed: crashed,
+	} {
+		if got, err := wake.DecodeText([]byte(file)); got != want || err != nil {
+			t.Errorf("%.40q: %.40q, %v", file, got, err)
+		}
+	}
+}
+
+func TestEncodingOfJSON(t *testing.T) {
+	w := waketest.New(t, map[string]string{"/f": "[{\"a\":1},\n{\"a\":\"\xfc\"}\n]", "/g": "[{\"a\":1}\n\xfc"})
+	for _, name := range []string{"/f", "/g"} {
+		_, err := w.JSONToCSV(name, "/out")
+		if !errors.Is(err, wake.ErrFormat) || !strings.Contains(err.Error(), "line 2 is not UTF-8") {
+			t.Error(name, err)
+		}
+	}
+
+	if err := w.SetEncoding("windows-1252"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.JSONToCSV("/f", "/out"); err != nil || w.Read("/out") != "a\n1\nü\n" {
+		t.Error(w.Read("/out"), err)
+	}
+}
