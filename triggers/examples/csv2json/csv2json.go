@@ -31,6 +31,10 @@ var (
 	//
 	//wake:param folder
 	Out = "/outbox"
+	// The encoding of CSV files without a byte order mark, such as windows-1252 or shift_jis.
+	//
+	//wake:param
+	Encoding = "utf-8"
 	// The character between the values, such as ; or tab. It is detected if this is empty.
 	//
 	//wake:param
@@ -57,6 +61,9 @@ var (
 func Handle(c *wake.Context, e wake.Event) error {
 	if e.Type != wake.Arrive {
 		return c.Follow(e, wake.Results{In: In, Out: Out, Of: resultsOf})
+	}
+	if err := c.SetEncoding(Encoding); err != nil {
+		return err
 	}
 
 	if ext := strings.ToLower(path.Ext(e.Name)); ext == ".xls" || ext == ".ods" {

@@ -70,7 +70,6 @@ func TestSpreadsheetDialects(t *testing.T) {
 	for name, content := range map[string]string{
 		"comma":          "name,place\nJosé,Ulm\n",
 		"semicolon":      "name;place\r\nJosé;Ulm\r\n",
-		"Windows-1252":   "name;place\r\nJos\xe9;Ulm\r\n",
 		"UTF-16":         "\xff\xfen\x00a\x00m\x00e\x00\t\x00p\x00l\x00a\x00c\x00e\x00\n\x00J\x00o\x00s\x00\xe9\x00\t\x00U\x00l\x00m\x00\n\x00",
 		"sep=":           "sep=|\nname|place\nJosé|Ulm\n",
 		"title":          "Our friends\n\nname,place\nJosé,Ulm\n,\n",
@@ -83,6 +82,21 @@ func TestSpreadsheetDialects(t *testing.T) {
 		if got := w.Files()["/outbox/a.json"]; got != "[\n  {\"name\": \"José\", \"place\": \"Ulm\"}\n]\n" {
 			t.Errorf("%s: %q", name, w.Files())
 		}
+	}
+}
+
+func TestFileInAnotherEncoding(t *testing.T) {
+	w := waketest.New(t, map[string]string{"/inbox/a.csv": "name;place\r\n\xc8esk\xe1;Brno\r\n"})
+	err := Handle(w.Context, w.Arrive("/inbox/a.csv"))
+	if got := w.Files()["/outbox/a.json.error"]; err != nil || !strings.Contains(got, "set Encoding") {
+		t.Errorf("%q, %v", got, err)
+	}
+
+	Encoding = "windows-1250"
+	defer func() { Encoding = "utf-8" }()
+	err = Handle(w.Context, w.Arrive("/inbox/a.csv"))
+	if got := w.Read("/outbox/a.json"); err != nil || got != "[\n  {\"name\": \"Česká\", \"place\": \"Brno\"}\n]\n" {
+		t.Errorf("%q, %v", got, err)
 	}
 }
 

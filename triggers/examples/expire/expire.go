@@ -50,7 +50,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 	for _, file := range files {
 		text := ""
-		// EachLine accepts any common text encoding
 		err := c.EachLine(file, func(line string) error {
 			text = strings.TrimSpace(line)
 			return fs.SkipAll
@@ -58,8 +57,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // the file was removed after the event
 		}
-		// such as another user's link; go on with the other rules
-		if errors.Is(err, fs.ErrPermission) {
+		// such as another user's link, or a file that is not text; go on with the other rules
+		if errors.Is(err, fs.ErrPermission) || errors.Is(err, wake.ErrFormat) {
 			c.Logf("%v; nothing is removed", err)
 			continue
 		}

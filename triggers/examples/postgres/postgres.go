@@ -74,6 +74,11 @@ var SSLMode = "verify-full"
 //wake:param
 var RootCert = "/etc/ssl/certs/ca-certificates.crt"
 
+// The encoding of CSV files without a byte order mark, such as windows-1252 or shift_jis.
+//
+//wake:param
+var Encoding = "utf-8"
+
 // The character between the values, such as ; or tab. It is detected if this is empty.
 //
 //wake:param
@@ -96,6 +101,9 @@ var FooterRows = 0
 
 // Handle loads one file.
 func Handle(c *wake.Context, e wake.Event) error {
+	if err := c.SetEncoding(Encoding); err != nil {
+		return err
+	}
 	columns, rows, err := readRows(c, e.Path)
 	if errors.Is(err, wake.ErrFormat) {
 		c.Log(err)

@@ -33,6 +33,10 @@ var (
 	//
 	//wake:param folder
 	Out = "/statistics"
+	// The encoding of CSV files without a byte order mark, such as windows-1252 or shift_jis.
+	//
+	//wake:param
+	Encoding = "utf-8"
 	// The character between the values, such as ; or tab. It is detected if this is empty.
 	//
 	//wake:param
@@ -63,6 +67,9 @@ const badTable = 65
 func Handle(c *wake.Context, e wake.Event) error {
 	if e.Type != wake.Arrive {
 		return c.Follow(e, wake.Results{In: In, Out: Out, Of: resultsOf})
+	}
+	if err := c.SetEncoding(Encoding); err != nil {
+		return err
 	}
 
 	out := path.Join(Out, strings.TrimPrefix(e.Path, In)+".json")

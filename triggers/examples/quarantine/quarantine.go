@@ -29,6 +29,10 @@ var (
 	//
 	//wake:param folder
 	Out = "/quarantine"
+	// The encoding of hashes.txt, such as windows-1252, unless it has a byte order mark.
+	//
+	//wake:param
+	Encoding = "utf-8"
 )
 
 // Handle quarantines the file that arrived if its hash is on the list.
@@ -67,6 +71,9 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 // lookup returns the line of the list that has the hash, or "" if there is none.
 func lookup(c *wake.Context, sum string) (why string, err error) {
+	if err := c.SetEncoding(Encoding); err != nil {
+		return "", err
+	}
 	err = c.Grep(path.Join(Out, "hashes.txt"), `(?i)^\s*`+sum, func(m wake.Match) error {
 		why = strings.TrimSpace(m.Text)
 		return fs.SkipAll

@@ -43,6 +43,10 @@ var (
 	//
 	//wake:param folder
 	Out = "/quota"
+	// The encoding of limits.csv, such as windows-1252, unless it has a byte order mark.
+	//
+	//wake:param
+	Encoding = "utf-8"
 )
 
 // The files in Out.
@@ -176,6 +180,9 @@ func parseSize(s string) (int64, error) {
 
 // readLimits returns the limits by folder, as they are written.
 func readLimits(c *wake.Context) (map[string]string, error) {
+	if err := c.SetEncoding(Encoding); err != nil {
+		return nil, err
+	}
 	allowed := map[string]string{}
 	err := c.EachLine(path.Join(Out, limits), func(line string) error {
 		if folder, limit, ok := parseLimit(line); ok {
@@ -186,7 +193,7 @@ func readLimits(c *wake.Context) (map[string]string, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	return allowed, err
+	return allowed, errors.Join(err, c.SetEncoding("utf-8")) // that of the report
 }
 
 var (

@@ -102,3 +102,18 @@ func TestLimitsOfSpreadsheets(t *testing.T) {
 		}
 	}
 }
+
+// TestEncodingOfLimits checks that the parameter does not apply to the report, which is UTF-8.
+func TestEncodingOfLimits(t *testing.T) {
+	Encoding = "windows-1252"
+	defer func() { Encoding = "utf-8" }()
+	w := waketest.New(t, map[string]string{"/home/jörg/a": "1", "/home/ada/a": "1", "/quota/limits.csv": "/home/j\xf6rg;2KiB\n"})
+	for _, name := range []string{"/home/jörg/a", "/home/ada/a"} {
+		if err := HandleBatch(w.Context, []wake.Event{w.Arrive(name)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := w.Read("/quota/report.csv"); !strings.Contains(got, "\n/home/jörg,1,1,2048,") {
+		t.Error(got)
+	}
+}

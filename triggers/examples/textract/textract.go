@@ -35,6 +35,10 @@ var (
 	//
 	//wake:param folder
 	Out = "/text"
+	// The encoding of archived texts without a byte order mark, such as windows-1252 or shift_jis.
+	//
+	//wake:param
+	Encoding = "utf-8"
 )
 
 const (
@@ -46,6 +50,9 @@ const (
 func Handle(c *wake.Context, e wake.Event) error {
 	if e.Type != wake.Arrive {
 		return c.Follow(e, wake.Results{In: In, Out: Out, Of: resultsOf})
+	}
+	if err := c.SetEncoding(Encoding); err != nil {
+		return err
 	}
 
 	document, result := e.Path, resultOf(e.Path)
@@ -97,7 +104,7 @@ func extract(c *wake.Context, document string) (text, doubt string, err error) {
 		return "", "", err
 	}
 	if !strings.EqualFold(path.Ext(document), ".pdf") {
-		if text, doubt, err = fromZip(data); err != nil {
+		if text, doubt, err = fromZip(c, data); err != nil {
 			err = fmt.Errorf("%w: %w", errNoText, err)
 		}
 		return text, doubt, err

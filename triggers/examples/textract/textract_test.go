@@ -203,7 +203,7 @@ func TestDoubts(t *testing.T) {
 		{"notes.docx", archive(t, "word/footnotes.xml", "<p><t>without tax</t></p>", "word/document.xml",
 			"<p><posOffset>914400</posOffset><t>250 euros</t><delText>300</delText><Fallback><t>again</t></Fallback></p>",
 		), "250 euros\nwithout tax", ""},
-		{"windows.zip", archive(t, "a.txt", "K\xf6ln\r\n5 \x80", "b.txt", "\xff\xfe\xfc\x00", "__MACOSX/._a.txt", "\x00\x05"),
+		{"windows.zip", archive(t, "a.txt", "Köln\r\n5 €", "b.txt", "\xff\xfe\xfc\x00", "__MACOSX/._a.txt", "\x00\x05"),
 			"== a.txt ==\nKöln\n5 €\n== b.txt ==\nü", ""},
 		{"russian.zip", archive(t, "a.txt", "ok", "b.txt", "\xcc\xee\xf1\xea\xe2\xe0"), "== a.txt ==\nok", `"b.txt" was left out`},
 	} {
@@ -217,5 +217,15 @@ func TestDoubts(t *testing.T) {
 			text != "" && !strings.Contains(note, tt.doubt) {
 			t.Errorf("%s: text %q, note %q, log %q", tt.name, text, note, logs)
 		}
+	}
+}
+
+func TestEncodingInArchive(t *testing.T) {
+	Encoding = "windows-1252"
+	defer func() { Encoding = "utf-8" }()
+	w := waketest.New(t, map[string]string{"/documents/a.zip": archive(t, "a.txt", "K\xf6ln\r\n5 \x80")})
+	err := Handle(w.Context, w.Arrive("/documents/a.zip"))
+	if got := w.Read("/text/a.zip.txt"); err != nil || got != "== a.txt ==\nKöln\n5 €\n" {
+		t.Errorf("%q, %v", got, err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 // fromZip returns the text files in a zip archive, or the text of an office document, which is a
 // zip archive of XML files.
-func fromZip(data []byte) (text, doubt string, err error) {
+func fromZip(c *wake.Context, data []byte) (text, doubt string, err error) {
 	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
 	if err != nil {
 		return "", "", err
@@ -39,7 +39,7 @@ func fromZip(data []byte) (text, doubt string, err error) {
 		}
 		switch {
 		case plain:
-			if err = fromPlain(&body, f.Name, r); errors.Is(err, wake.ErrFormat) {
+			if err = fromPlain(c, &body, f.Name, r); errors.Is(err, wake.ErrFormat) {
 				doubt, err = fmt.Sprintf("%q was left out: %v", f.Name, err), nil
 			}
 		case word && !strings.HasPrefix(f.Name, "word/document"):
@@ -61,12 +61,12 @@ func fromZip(data []byte) (text, doubt string, err error) {
 }
 
 // fromPlain writes a text file as UTF-8, below its name.
-func fromPlain(out *strings.Builder, name string, r io.Reader) error {
+func fromPlain(c *wake.Context, out *strings.Builder, name string, r io.Reader) error {
 	data, err := io.ReadAll(r)
 	if err != nil {
 		return err
 	}
-	text, err := wake.DecodeText(data)
+	text, err := c.DecodeText(data)
 	if err == nil {
 		fmt.Fprintf(out, "== %s ==\n%s\n", strings.ToValidUTF8(name, "?"), text)
 	}

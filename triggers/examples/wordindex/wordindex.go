@@ -21,6 +21,7 @@
 package wordindex
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -45,6 +46,10 @@ var (
 	//
 	//wake:param folder
 	Out = "/index"
+	// The encoding of texts without a byte order mark, such as windows-1252 or shift_jis.
+	//
+	//wake:param
+	Encoding = "utf-8"
 )
 
 // maxWords limits how many distinct words of a file are indexed; the most frequent are kept. Each
@@ -69,6 +74,9 @@ type update struct {
 
 // HandleBatch updates the index to match the current state of the events' files.
 func HandleBatch(c *wake.Context, events []wake.Event) error {
+	if err := c.SetEncoding(Encoding); err != nil {
+		return err
+	}
 	room, err := loadRoom(c)
 	if err != nil {
 		return err
@@ -88,7 +96,12 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 		if e.Type == wake.Attrib {
 			index = u.followRights
 		}
-		if err := index(c, file); err != nil {
+		err := index(c, file)
+		if errors.Is(err, wake.ErrFormat) {
+			c.Log(err)
+			err = c.Reject(e, wake.ReasonOf(err))
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -97,10 +110,10 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 
 func (u *update) index(c *wake.Context, file string) error {
 	words, err := wordsOf(c, file)
-	if err != nil {
+	if err != nil && !errors.Is(err, wake.ErrFormat) {
 		return err
 	}
-	return u.compare(c, file, words)
+	return cmp.Or(u.compare(c, file, words), err) // an unreadable text leaves the index
 }
 
 // followRights indexes a text again whose permissions may have changed, or the texts in a folder
@@ -119,7 +132,10 @@ func (u *update) followRights(c *wake.Context, name string) error {
 		if !isText || info.IsDir() || path.Dir(file) == path.Join(Out, "files") {
 			return nil
 		}
-		return u.index(c, file)
+		if err := u.index(c, file); !errors.Is(err, wake.ErrFormat) { // its arrival has rejected it
+			return err
+		}
+		return nil
 	})
 }
 

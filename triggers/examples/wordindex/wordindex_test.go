@@ -44,7 +44,7 @@ func TestHandleBatch(t *testing.T) {
 	w := waketest.New(t, map[string]string{
 		"/docs/a.txt":   "The garden, the GARDEN! x",
 		"/docs/s/b.md":  "Ein Garten; a garden",
-		"/docs/raw.txt": "\xffgarden\x00garden garden",
+		"/docs/raw.txt": "\x7fgarden\x01garden garden",
 	})
 	handle := func(e wake.Event) {
 		t.Helper()
@@ -305,5 +305,23 @@ func TestClosedFolderLeavesTheIndex(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantFound(t, w, "garden", 1-i)
+	}
+}
+
+// TestTextInAnotherEncoding checks that one such text does not keep the others out of the index.
+func TestTextInAnotherEncoding(t *testing.T) {
+	w := waketest.New(t, map[string]string{"/docs/a.txt": "G\xe4rten", "/docs/b.txt": "\ufeffGärten Gärten"})
+	events := []wake.Event{w.Arrive("/docs/a.txt"), w.Arrive("/docs/b.txt")}
+	if err := HandleBatch(w.Context, events); err != nil || search(w, "gärten") != "2 /docs/b.txt\n" {
+		t.Errorf("%q, %v", search(w, "gärten"), err)
+	}
+	if logs := strings.Join(w.Logs(), "\n"); !strings.Contains(logs, "/docs/a.txt") || !strings.Contains(logs, "set Encoding") {
+		t.Errorf("the log does not name the text and the parameter: %s", logs)
+	}
+
+	Encoding = "windows-1252"
+	defer func() { Encoding = "utf-8" }()
+	if err := HandleBatch(w.Context, events); err != nil || search(w, "gärten") != "2 /docs/b.txt\n1 /docs/a.txt\n" {
+		t.Errorf("%q, %v", search(w, "gärten"), err)
 	}
 }
