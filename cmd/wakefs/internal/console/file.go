@@ -28,7 +28,8 @@ type fileData struct {
 
 	Kind       preview.Kind
 	Table      *preview.Table
-	AsText     bool // instead of the table
+	NotTable   error // why a function cannot read it as one
+	AsText     bool  // instead of the table
 	Text       string
 	Cut        bool
 	Unreadable error
@@ -111,7 +112,7 @@ func (d *fileData) addPreview(r *request) error {
 	}
 	d.Text = text
 	if preview.ByName(d.Present) == preview.Sheet {
-		d.Table = preview.ParseTable(text, !d.Cut)
+		d.Table, d.NotTable = preview.ParseTable(text, !d.Cut)
 		d.AsText = r.field("view") == "text"
 	}
 	return nil

@@ -2,8 +2,8 @@ package preview
 
 import (
 	"encoding/csv"
+	"errors"
 	"html"
-	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,12 +20,13 @@ const (
 
 // A Table is the beginning of a CSV or TSV file. Its cells are as the file has them.
 type Table struct {
-	Titles  []string // lines above the header
 	Header  []string
 	Rows    [][]string // each as long as Header
 	Numeric []bool     // by column
 	// The file has more.
 	MoreRows, MoreColumns bool
+
+	weight int // of the rows, in bytes of HTML
 }
 
 // Text decodes the start of a file as functions do, and reports whether it is text. Unless that is
@@ -35,8 +36,7 @@ func Text(head []byte, whole bool) (string, bool) {
 	for cut := 1; err != nil && !whole && cut < min(4, len(head)); cut++ { // half a character
 		text, err = wake.DecodeText(head[:len(head)-cut])
 	}
-	isUTF16 := slices.Contains(head, 0) && !strings.ContainsFunc(text, isControl)
-	if err != nil || !isUTF16 && !IsText(head) {
+	if err != nil {
 		text = string(head)
 	}
 	if end := strings.LastIndexByte(text, '\n'); !whole && end > 0 {
@@ -45,112 +45,54 @@ func Text(head []byte, whole bool) (string, bool) {
 	return text, IsText([]byte(text))
 }
 
-func isControl(r rune) bool { return r < '\t' }
+// ParseTable returns the table in a text as a function reads it, or nil if it has only one column.
+// The error is the reason why a function without options would refuse the text.
+func ParseTable(text string, whole bool) (*Table, error) {
+	c := wake.NewContext(oneFile{text: text}, wake.Invocation{})
+	columns, err := c.TableColumns("/table", wake.TableOptions{})
+	if err != nil {
+		return nil, errors.New(wake.ReasonOf(err))
+	}
+	if len(columns) < 2 {
+		return nil, nil
+	}
 
-// ParseTable returns the table in a text, or nil if no separator makes one of it.
-func ParseTable(text string, whole bool) *Table {
-	separators := "\t;,|" // of two that fit equally well, the later is more likely part of a value
-	first, rest, _ := strings.Cut(text, "\n")
-	if named, ok := strings.CutPrefix(strings.Trim(first, `"`), "sep="); ok && len(named) == 1 {
-		separators, text = named, rest
+	t := &Table{Header: columns[:min(len(columns), maxColumns)], MoreRows: !whole, MoreColumns: len(columns) > maxColumns}
+	t.Numeric = slices.Repeat([]bool{true}, len(t.Header))
+	err = c.EachCSV("/table", t.add)
+	if err != nil && (whole || !endsWithinQuotes(text, err)) {
+		return nil, errors.New(wake.ReasonOf(err))
 	}
-	var best [][]string
-	var bestWidth, bestCount int
-	for _, separator := range separators {
-		records := split(text, separator)
-		if width, count := usualWidth(records); count > bestCount {
-			best, bestWidth, bestCount = records, width, count
-		}
-	}
-	if 3*bestCount <= len(best) {
-		return nil
-	}
-	if !whole && len(best) > 2 {
-		best = best[:len(best)-1] // it may end within quotes
-	}
-	t := &Table{MoreRows: !whole}
-	t.fill(t.cutTitles(best, bestWidth))
-	return t
+	return t, nil
 }
 
-// split returns the records that are not blank, or nil if the text cannot be read.
-func split(text string, separator rune) (records [][]string) {
-	r := csv.NewReader(strings.NewReader(text))
-	r.Comma = separator
-	r.FieldsPerRecord = -1
-	r.LazyQuotes = true
-	r.TrimLeadingSpace = separator != '\t'
-	for {
-		record, err := r.Read()
-		if err == io.EOF {
-			return records
-		} else if err != nil {
-			return nil
-		}
-		if filled(record) > 0 {
-			records = append(records, record)
-		}
-	}
+// oneFile is a host on which every path has the same text. The readers ask it for nothing else.
+type oneFile struct {
+	wake.Host
+	text string
 }
 
-func filled(record []string) (n int) {
-	for _, cell := range record {
-		if strings.TrimSpace(cell) != "" {
-			n++
-		}
-	}
-	return n
-}
+func (f oneFile) ReadWhole(string) ([]byte, bool, error) { return []byte(f.text), true, nil }
 
-// usualWidth returns the most frequent number of cells above 1, and how many records have it.
-func usualWidth(records [][]string) (width, count int) {
-	counts := map[int]int{}
-	for _, record := range records {
-		n := len(record)
-		counts[n]++
-		if n > 1 && counts[n] > count {
-			width, count = n, counts[n]
-		}
-	}
-	return width, count
-}
-
-// cutTitles takes the first records as titles if they have only their first cell.
-func (t *Table) cutTitles(records [][]string, width int) [][]string {
-	const maxTitles = 5
-	for len(records) > 1 && len(t.Titles) < maxTitles {
-		first := records[0]
-		isPadded := width > 2 && filled(first[1:]) == 0
-		if len(first) > 1 && !isPadded {
-			break
-		}
-		t.Titles = append(t.Titles, first[0])
-		records = records[1:]
-	}
-	return records
+// endsWithinQuotes reports whether the only malformed record is the last, which lacks a quote.
+func endsWithinQuotes(text string, err error) bool {
+	bad, ok := errors.AsType[*csv.ParseError](err)
+	return ok && bad.Err == csv.ErrQuote && bad.Line > strings.Count(strings.TrimRight(text, "\n"), "\n")
 }
 
 var number = regexp.MustCompile(`^[-+−(]?[$€£]?[\d.,' \x{a0}]*(e[-+]?\d+)?[%$€£)]?$`)
 
-func (t *Table) fill(records [][]string) {
-	width := len(slices.MaxFunc(records, func(a, b []string) int { return len(a) - len(b) }))
-	t.MoreColumns = width > maxColumns
-	width = min(width, maxColumns)
-	t.Header = make([]string, width)
-	copy(t.Header, records[0])
-	t.Numeric = slices.Repeat([]bool{true}, width)
-	weight := 0
-	for _, record := range records[1:] {
-		if len(t.Rows) == maxRows || weight > maxWeight {
-			t.MoreRows = true
-			return
-		}
-		row := make([]string, width)
-		copy(row, record)
-		for i, cell := range row {
-			weight += cellWeight + len(html.EscapeString(cell))
-			t.Numeric[i] = t.Numeric[i] && number.MatchString(cell)
-		}
-		t.Rows = append(t.Rows, row)
+func (t *Table) add(values map[string]string) error {
+	if len(t.Rows) == maxRows || t.weight > maxWeight {
+		t.MoreRows = true
+		return nil // a later row may be malformed
 	}
+	row := make([]string, len(t.Header))
+	for i, column := range t.Header {
+		row[i] = values[column]
+		t.weight += cellWeight + len(html.EscapeString(row[i]))
+		t.Numeric[i] = t.Numeric[i] && number.MatchString(row[i])
+	}
+	t.Rows = append(t.Rows, row)
+	return nil
 }
