@@ -245,7 +245,7 @@ func TestStoredVersion(t *testing.T) {
 // TestSizeParamIsAWholeNumber checks that a function need not know all the ways to type a size.
 func TestSizeParamIsAWholeNumber(t *testing.T) {
 	for typed, want := range map[string]string{"2GiB": "2GiB", "500MB": "500MB", "1,5 kib": "1536"} {
-		got, err := CheckValue(&funcapi.Param{Type: "string", Kind: "size"}, typed)
+		got, err := script.CheckValue(&funcapi.Param{Type: "string", Kind: "size"}, typed)
 		if got != want || err != nil {
 			t.Errorf("%q: %q, %v", typed, got, err)
 		}

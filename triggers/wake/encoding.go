@@ -65,7 +65,7 @@ func newText(r io.Reader, size int, unmarked *charset) *bufio.Reader {
 	t.endsCR = !hasLineFeed(head)
 	if before, _, found := bytes.Cut(head[:min(len(head), zeroFree)], []byte{0}); found {
 		t.lines = bytes.Count(before, []byte("\n"))
-		t.fail()
+		t.fail(", because it has a zero byte")
 	}
 	return bufio.NewReaderSize(t, size)
 }
@@ -116,15 +116,15 @@ func (t *text) Read(p []byte) (n int, err error) {
 	}
 	t.lines += bytes.Count(p[:n], []byte("\n"))
 	if err == encoding.ErrInvalidUTF8 {
-		t.fail()
+		t.fail("")
 		return n, t.err
 	}
 	return n, err
 }
 
-func (t *text) fail() {
-	t.err = &badRecord{fmt.Errorf("line %d is not %s text; save the file as UTF-8; "+
-		"if all files have another encoding, set Encoding%s", t.lines+1, t.encoding, whereToSetEncoding)}
+func (t *text) fail(why string) {
+	t.err = &badRecord{fmt.Errorf("line %d is not %s text%s; save the file as UTF-8; "+
+		"if all files have another encoding, set Encoding%s", t.lines+1, t.encoding, why, whereToSetEncoding)}
 }
 
 // convertEnds turns each \r and \r\n in p into \n, and returns the new length.

@@ -56,10 +56,11 @@ func TestEncodings(t *testing.T) {
 		{"latin1", "a\n" + strings.Repeat("bonn\n", 1000) + "k\xf6ln\n", "köln", 1002},
 	} {
 		w := waketest.New(t, map[string]string{"/f": tt.file})
-		want := fmt.Sprintf("line %d is not UTF-8 text; save the file as UTF-8; if all files have another encoding, "+
-			"set Encoding (with Context.SetEncoding, or as the function's parameter)", tt.line)
+		want := fmt.Sprintf("line %d is not UTF-8 text", tt.line)
+		const advice = "; save the file as UTF-8; if all files have another encoding, " +
+			"set Encoding (with Context.SetEncoding, or as the function's parameter)"
 		for reader, got := range readers(w.Context) {
-			if !strings.HasSuffix(got, want) {
+			if !strings.Contains(got, want) || !strings.HasSuffix(got, advice) {
 				t.Errorf("%s of %s: %.200s", reader, tt.name, got)
 			}
 		}
@@ -85,7 +86,7 @@ func TestBytesThatAnEncodingLacks(t *testing.T) {
 		{"UTF-8", "a\nb\n\xc3", "line 3 is not UTF-8 text"},
 		{"shift_jis", "a\n\x93\n", "line 2 is not shift_jis text"},
 		{"windows-1253", "a\nb\n\xff\n", "line 3 is not windows-1253 text"},
-		{"windows-1252", inUTF16("a\nb\n", false), "line 1 is not windows-1252 text"},
+		{"windows-1252", inUTF16("a\nb\n", false), "line 1 is not windows-1252 text, because it has a zero byte"},
 	} {
 		w := waketest.New(t, map[string]string{"/f": tt.file})
 		if err := errors.Join(w.SetEncoding("koi8-r"), w.SetEncoding(tt.name)); err != nil {

@@ -136,7 +136,8 @@ func otherUsers(w *world) {
 		})
 	}
 
-	w.admin.post("/history/quota", "folder=/team&size=1000").want(t, 303, "")
+	w.admin.post("/history/quota", "folder=/team&size=1000").want(t, 400, "has no unit")
+	w.admin.post("/history/quota", "folder=/team&size=1000B").want(t, 303, "")
 	v.post("/put/team/large?check=2000", "").want(t, 200, "quota")
 	w.admin.post("/history/quota?remove=yes&folder=/team", "").want(t, 303, "")
 

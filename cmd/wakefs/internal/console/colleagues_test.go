@@ -65,7 +65,7 @@ func moveAcrossQuotas(o *office) {
 func moveIsAllOrNothing(o *office) {
 	o.folderOf(adaID, "/from", 0o755)
 	o.folderOf(adaID, "/small", 0o755)
-	o.setQuota("/small", "10")
+	o.setQuota("/small", "10B")
 	names := []string{"/from/dir/a", "/from/dir/b", "/from/dir/sub/c"}
 	for _, name := range names {
 		o.ada.put(name, 204)
@@ -95,7 +95,7 @@ func undoReturnsTheFilesThemselves(o *office) {
 	o.chmod("/undo/dir/tool", 0o4755)
 	_, err := o.files.Link(o.t.Context(), cred(0), o.inodeOf("/undo/dir/his"), o.inodeOf("/undo/dir"), "link")
 	check(o.t, err)
-	o.setQuota("/undo/dir", "10")
+	o.setQuota("/undo/dir", "10B")
 	describe := func() (text string) {
 		for _, name := range []string{"", "/his", "/link", "/tool"} {
 			a, err := o.stat("/undo/dir" + name)

@@ -35,7 +35,7 @@ func (m *Model) RunDirected() (failures []*Failure) {
 // limitRoot gives / a quota with room for so many bytes, until the world ends. The judges do not
 // know it, so nothing may be refused.
 func limitRoot(room int) step {
-	text := sh("wakefs quota / $(($(find $M1 -type f -printf '%%s+')%s))", room)
+	text := sh("wakefs quota / $(($(find $M1 -type f -printf '%%s+')%s))B", room)
 	return step{text: text, take: func(w *world) error {
 		_, err := w.wakefs("quota", "/", "1TiB")
 		if err != nil {
@@ -48,7 +48,7 @@ func limitRoot(room int) step {
 		request := admin.QuotaRequest{Path: []byte("/")}
 		list, err := admin.Call[[]admin.Quota](context.Background(), w.node, "quota", request)
 		if err == nil {
-			_, err = w.wakefs("quota", "/", fmt.Sprint(list[0].Bytes+int64(room)))
+			_, err = w.wakefs("quota", "/", fmt.Sprint(list[0].Bytes+int64(room), "B"))
 		}
 		return err
 	}}

@@ -21,12 +21,12 @@ var quotaKinds = []kind{{"quota", 8, func(c *chooser) []step {
 }}}
 
 func setQuota(dir string, l limit) step {
-	return step{text: sh("wakefs quota /$W/%s %s --files %s", dir, l.bytes, l.files), take: func(w *world) error {
+	return step{text: sh("wakefs quota /$W/%s %sB --files %s", dir, l.bytes, l.files), take: func(w *world) error {
 		if !w.tree[dir].isDir() {
 			return errUnsuited
 		}
 		w.counting.RLock()
-		_, err := w.wakefs("quota", w.abs(dir), fmt.Sprint(l.bytes), "--files", fmt.Sprint(l.files))
+		_, err := w.wakefs("quota", w.abs(dir), fmt.Sprint(l.bytes, "B"), "--files", fmt.Sprint(l.files))
 		w.counting.RUnlock()
 		if err != nil {
 			return err
