@@ -74,7 +74,7 @@ func TestExports(t *testing.T) {
 			"a long list with a late remark", "name,town,\n" + strings.Repeat("A,B,\n", 40) + ",,\nIris,Corby,moved\nAnn,Ely,\n",
 			"name|town|column3\n" + strings.Repeat("A|B|\n", 40) + "Iris|Corby|moved\nAnn|Ely|", "",
 		},
-		{"a footer of full width", entries + ";;;\nEnd;;;\n", statement + "\nEnd|||", "line 5 looks like a footer"},
+		{"a footer of full width", entries + ";;;\nEnd;;;\n", statement + "\nEnd|||", ""},
 		{"groups", "name,city\nAda,Ulm\n\nBob,Bonn\nCy,Rome\n", "name|city\nAda|Ulm\nBob|Bonn\nCy|Rome", ""},
 	} {
 		for _, file := range []string{tt.file, strings.ReplaceAll(tt.file, "\n", "\r\n")} {

@@ -68,8 +68,8 @@ func (c *Context) Grep(name, expr string, each func(Match) error) error {
 //
 // The call's log says what is skipped: a title, labels and comments above the header, and below it
 // comments and a short footer after an empty line, unless they have the table's width. A row of
-// that width is always delivered, even if the log says that it looks like units, totals or a
-// footer. A title or footer with as many values as most rows is an error.
+// that width is always delivered, even if the log says that it looks like units or totals. A title
+// or a short footer with as many values as most rows is an error.
 //
 // A malformed record, such as the last one of a truncated file, is skipped. EachCSV delivers the
 // other rows and then returns ErrFormat with the line number. It gives up after 100 malformed

@@ -82,7 +82,6 @@ type table struct {
 
 	filled tabular.Tally // of the delivered rows
 	remark int           // the most values in a line of the footer
-	apart  int           // the line from which on the delivered rows look like a footer, or 0
 
 	rows     int    // number of delivered rows
 	last     int    // the line of the last one
@@ -112,7 +111,7 @@ func (c *Context) openTable(
 		if err != nil {
 			return err
 		}
-		t := &table{read: rows, logf: logf}
+		t := &table{read: rows, logf: logf, filled: tabular.Tally{}}
 		if err := t.begin(layout, o); err != nil {
 			return err
 		}
@@ -254,27 +253,16 @@ func (t *table) next() ([]string, error) {
 			continue
 		}
 		if tabular.Fits(row.Fields, t.width) {
-			t.deliver(row, values)
+			t.rejectFooter()
+			t.filled[values]++
+			t.spaced = t.spaced || t.gap && t.rows > 0
+			t.rows, t.gap = t.rows+1, false
+			t.label, t.last = cmp.Or(row.Fields...), row.Line
 			return without(row.Fields[:t.width], t.omitted), nil
 		}
 		t.misfit(row)
 	}
 	return nil, io.EOF
-}
-
-// deliver counts a row with that many values.
-func (t *table) deliver(row tabular.Row, values int) {
-	t.rejectFooter()
-	switch {
-	case 2*values > t.filled.Usual():
-		t.apart = 0
-	case t.gap && t.apart == 0:
-		t.apart = row.Line
-	}
-	t.filled.Add(values)
-	t.spaced = t.spaced || t.gap && t.rows > 0
-	t.rows, t.gap = t.rows+1, false
-	t.label, t.last = cmp.Or(row.Fields...), row.Line
 }
 
 // misfit takes a record that has another width than the table.
@@ -326,8 +314,6 @@ func (t *table) rejectFooter() {
 func (t *table) end() error {
 	if tabular.IsTotal(t.label) {
 		t.logf("line %d looks like a total, but is read as a row; to skip it, %s", t.last, tabular.Set("FooterRows"))
-	} else if t.apart > 0 {
-		t.logf("line %d looks like a footer, but is read as a row; to skip it, %s", t.apart, tabular.Set("FooterRows"))
 	}
 	switch len(t.comments) {
 	case 1:

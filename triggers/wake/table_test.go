@@ -117,7 +117,7 @@ func TestAmbiguousCSV(t *testing.T) {
 		{"a,b;c\n1,2;3\n", `line 1: "a,b;c" could be separated by ',' or by ';'; add a line such as sep=; above it, or set Separator` + where},
 		{
 			"name\nAda,Ulm\nBob,Bonn\n",
-			`line 1: "name" could be a title or an incomplete header, because line 2 has 2 fields; put an empty line below a title, name all columns, or set HeaderLine=2` + where,
+			`the table could begin in line 1 or in line 2; remove the lines above it, or set HeaderLine` + where,
 		},
 		{
 			"Details,,,Values\nname,city,day,price\nJosé,Ulm,2026-01-02,2\n",

@@ -20,10 +20,7 @@ func (c *Context) ReadText(name string) (string, error) {
 		all, err = io.ReadAll(r)
 		return err
 	})
-	if err != nil {
-		return "", err
-	}
-	return strings.ReplaceAll(string(all), "\r\n", "\n"), nil
+	return strings.ReplaceAll(string(all), "\r\n", "\n"), err
 }
 
 // DecodeText is like [Context.ReadText] for text that is not a file, such as a member of an

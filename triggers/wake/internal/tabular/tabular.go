@@ -115,11 +115,6 @@ func (r *reading) checkHeader() error {
 		return fmt.Errorf("line %d: %.80q lacks column names, but line %d has them; remove one of the two lines, or %s",
 			r.Line, text, other.Line, Set("HeaderLine=%d", other.Line))
 	}
-	if other := widerHeader(r.table); other != nil {
-		return fmt.Errorf("line %d: %.80q could be a title or an incomplete header, because line %d has %d fields; "+
-			"put an empty line below a title, name all columns, or %s",
-			r.Line, text, other.Line, len(other.Fields), Set("HeaderLine=%d", other.Line))
-	}
 
 	if hasColon(r.table[0]) {
 		return fmt.Errorf("line %d: %.80q looks like a label, not like column names; remove the labels, or %s",
@@ -239,21 +234,14 @@ func Filled(fields []string) (n int) {
 }
 
 // A Tally counts rows by their number of filled cells.
-type Tally struct {
-	rows  map[int]int
-	usual int
-}
-
-// Add counts a row with that many filled cells.
-func (t *Tally) Add(filled int) {
-	if t.rows == nil {
-		t.rows = map[int]int{}
-	}
-	t.rows[filled]++
-	if lead := t.rows[filled] - t.rows[t.usual]; lead > 0 || lead == 0 && filled > t.usual {
-		t.usual = filled
-	}
-}
+type Tally map[int]int
 
 // Usual returns how many filled cells most rows have: the larger number in a tie, and 0 without rows.
-func (t *Tally) Usual() int { return t.usual }
+func (t Tally) Usual() (usual int) {
+	for filled, rows := range t {
+		if rows > t[usual] || rows == t[usual] && filled > usual {
+			usual = filled
+		}
+	}
+	return usual
+}

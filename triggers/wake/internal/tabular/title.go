@@ -82,9 +82,9 @@ func hasHeader(table []Row) bool {
 }
 
 func usualFilled(rows []Row) int {
-	var t Tally
+	t := Tally{}
 	for _, r := range rows {
-		t.Add(Filled(r.Fields))
+		t[Filled(r.Fields)]++
 	}
 	return t.Usual()
 }
@@ -143,9 +143,9 @@ func beginsTable(above, table []Row, noHeader bool) bool {
 		apart := head.Gap || noHeader && !sameWidth || most == 1 && len(head.Fields) > 2
 		return apart && values > most && !slices.ContainsFunc(above, startsWithValue)
 	case !areNames(head.Fields):
-		return verdict != isUnknown && values > most && (head.Gap || most == 1 && (!sameWidth || hasWords(above)))
+		return verdict != isUnknown && values > most && (head.Gap || most == 1)
 	case values > most:
-		return head.Gap || isTitle(above, table)
+		return head.Gap || most == 1 || isTitle(above, table)
 	case !sameWidth:
 		return head.Gap
 	}
@@ -154,9 +154,6 @@ func beginsTable(above, table []Row, noHeader bool) bool {
 
 // isTitle reports whether the rows directly above a header are clearly no header themselves.
 func isTitle(above, table []Row) bool {
-	if mostFilled(above) == 1 {
-		return hasWords(above) || len(table[0].Fields) > 2 || hasNumbersBelow(table)
-	}
 	distinct := len(above) > 1 || Filled(table[0].Fields) > 3 || areMarked(above)
 	return areLabels(above) && distinct && hasNumbersBelow(table)
 }
@@ -229,12 +226,6 @@ func hasColon(r Row) bool {
 
 func startsWithValue(r Row) bool { return !StartsWithText(r.Fields) }
 
-func hasWords(rows []Row) bool {
-	return slices.ContainsFunc(rows, func(r Row) bool {
-		return strings.Contains(strings.TrimSpace(strings.Join(r.Fields, "")), " ")
-	})
-}
-
 func mostFilled(rows []Row) (n int) {
 	for _, r := range rows {
 		n = max(n, Filled(r.Fields))
@@ -242,13 +233,10 @@ func mostFilled(rows []Row) (n int) {
 	return n
 }
 
-// nearby is how far below the first row a rival header is looked for.
-const nearby = 10
-
 // fullerHeader returns a row that has the names which the first one lacks, or nil.
 func fullerHeader(table []Row) *Row {
 	best := 0
-	for i := range min(len(table), nearby) {
+	for i := range min(len(table), maxLabels) {
 		if Filled(table[i].Fields) > Filled(table[best].Fields) {
 			best = i
 		}
@@ -256,19 +244,6 @@ func fullerHeader(table []Row) *Row {
 	lacks := Filled(table[0].Fields)+1 < Filled(table[best].Fields)
 	if lacks && misfits(table) == 0 && areNames(table[best].Fields) && hasNumbersBelow(table[best:]) {
 		return &table[best]
-	}
-	return nil
-}
-
-// widerHeader returns a row of names from which on all rows are wider than the first one, or nil.
-func widerHeader(table []Row) *Row {
-	for i := 1; i < min(len(table)-1, nearby); i++ {
-		if fields := table[i].Fields; !Fits(fields, width(table)) && misfits(table[i:]) == 0 {
-			if len(fields) > width(table) && areNames(fields) {
-				return &table[i]
-			}
-			break
-		}
 	}
 	return nil
 }
