@@ -1,4 +1,4 @@
-// Package bytesize reads the sizes that people type: in flags, settings, directives and the console.
+// Package bytesize reads the sizes that people type in flags, settings, directives and the console.
 //
 // A size is a number and an optional unit, such as 512MiB, 1.5 GB or 1,5GiB. KiB to EiB are powers
 // of 1,024, and kB to EB powers of 1,000. The case of a unit does not matter, and its B may be left

@@ -88,7 +88,7 @@ func CheckValue(p *funcapi.Param, value string) (string, error) {
 	return value, checkKind(p, value)
 }
 
-// plainSize matches the form in which a function gets a size, and in which it fits into a directive.
+// plainSize matches the form in which a function gets a size, which also fits into a directive.
 var plainSize = regexp.MustCompile(`^\d+([KMGT]iB|[kKMGT]?B)?$`)
 
 // checkSize returns a size as a whole number, with or without a unit.

@@ -20,7 +20,7 @@ import (
 )
 
 // TestRandomTables writes tables in all forms, with titles, gaps and remarks. Each is read with
-// exactly its rows, or refused with options that then read it exactly. A plain table is not refused.
+// exactly its rows, or refused with options that then read it exactly. A plain table needs none.
 func TestRandomTables(t *testing.T) {
 	testkit.Slow(t)
 	r := testkit.Rand(t)

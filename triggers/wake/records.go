@@ -17,8 +17,8 @@ import (
 // The helpers in this file decode in compiled code and call the script once per record.
 
 // EachLine calls each for every line of a text file, in order, without the line ending (\n or
-// \r\n). It streams, so only one line needs to fit in memory. A gzip file is decompressed. At a line
-// that is not text in the file's encoding, EachLine returns ErrFormat; see [Context.SetEncoding].
+// \r\n). It streams, so only one line needs to fit in memory. A gzip file is decompressed. A line
+// that is not text in the file's encoding is ErrFormat; see [Context.SetEncoding].
 //
 // If each returns fs.SkipAll, EachLine stops and returns nil. If it returns another error, EachLine
 // stops and returns that error.

@@ -236,7 +236,7 @@ func Filled(fields []string) (n int) {
 // A Tally counts rows by their number of filled cells.
 type Tally map[int]int
 
-// Usual returns how many filled cells most rows have: the larger number in a tie, and 0 without rows.
+// Usual returns how many filled cells most rows have: the larger number in a tie, or 0 for none.
 func (t Tally) Usual() (usual int) {
 	for filled, rows := range t {
 		if rows > t[usual] || rows == t[usual] && filled > usual {
