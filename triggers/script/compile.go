@@ -107,6 +107,7 @@ func compile(
 		c.ranges()
 		c.order()
 		c.literals(tables)
+		c.conversions()
 	}
 	ssaProg, own := shared.program(packages, tables.pkg)
 	last := len(own) - 1

@@ -13,7 +13,7 @@ const themeImports = "\"container/heap\"\n\"io\"\n\"maps\"\n\"slices\"\n"
 
 // declareThemes writes a function for each theme, and returns the statements that call them.
 func (g *generator) declareThemes() (calls string) {
-	g.own(functionHelpers + interfaceHelpers + sliceHelpers + iteratorHelpers)
+	g.own(functionHelpers + interfaceHelpers + sliceHelpers + iteratorHelpers + genericHelpers)
 
 	for _, theme := range []func(){g.functionValues, g.conversions, g.sharedArrays, g.limits, g.iterators} {
 		name := g.name("theme")
@@ -22,7 +22,7 @@ func (g *generator) declareThemes() (calls string) {
 		g.p("}\n")
 		calls += fmt.Sprintf("try%s(%q, %[2]s)\n", g.suffix, name)
 	}
-	return calls
+	return calls + g.declareGeneric()
 }
 
 // own writes a template, in which QQ stands for the program's suffix. The other arguments are pairs
