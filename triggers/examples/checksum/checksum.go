@@ -3,6 +3,7 @@
 //
 //wake:on ready,remove,rename,attrib ${In}/** !${In}/**/SHA256SUMS
 //wake:on rename,folder ${In}/**/SHA256SUMS
+//wake:batch 1000 20ms
 //wake:allow write ${In}
 //wake:budget cpu=60s wall=300s memory=64MiB read=64GiB write=16MiB ops=1000000
 //wake:concurrency 8
@@ -11,7 +12,9 @@ package checksum
 import (
 	"errors"
 	"io/fs"
+	"maps"
 	"path"
+	"slices"
 	"sort"
 	"strings"
 
@@ -27,89 +30,141 @@ var (
 
 const manifest = "SHA256SUMS"
 
-// Handle updates a file's line in its folder's manifest to match the file's current state.
-func Handle(c *wake.Context, e wake.Event) error {
-	file := e.Path
-	if e.Type == wake.Rename && e.Name == manifest && isInside(file) {
-		return prune(c, path.Dir(file))
-	}
-	if e.Type == wake.Rename {
-		file = e.OldPath // the new path gets its own arrive event
-	}
-	if !isInside(file) || path.Base(file) == manifest {
-		return nil
-	}
-	if e.Type == wake.Attrib {
-		return narrow(c, file)
+// batchBytes is how much a call reads before it leaves its other files to the next call.
+const batchBytes = 1 << 30
+
+// changes are what a batch has found in one folder.
+type changes struct {
+	sums    map[string]string // by path; "" for a file that has gone
+	touched []string          // files whose permissions may have changed
+	moved   bool              // the manifest has moved here with its folder
+}
+
+// HandleBatch updates the lines of the files to match their current state. It rewrites each
+// manifest only once.
+func HandleBatch(c *wake.Context, events []wake.Event) error {
+	folders := map[string]*changes{}
+	in := func(dir string) *changes {
+		if folders[dir] == nil {
+			folders[dir] = &changes{sums: map[string]string{}}
+		}
+		return folders[dir]
 	}
 
-	sum, err := c.SHA256(file)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, wake.ErrIsDir) {
-		return err
+	var read int64
+	for _, e := range events {
+		file := e.Path
+		if e.Type == wake.Rename && e.Name == manifest && isInside(file) {
+			in(path.Dir(file)).moved = true
+			continue
+		}
+		if e.Type == wake.Rename {
+			file = e.OldPath // the new path gets its own arrive event
+		}
+		if !isInside(file) || path.Base(file) == manifest {
+			continue
+		}
+
+		found := in(path.Dir(file))
+		if e.Type == wake.Attrib {
+			found.touched = append(found.touched, file)
+			continue
+		}
+		if e.Type == wake.Arrive {
+			if read > 0 && read+e.Size > batchBytes {
+				if err := c.Postpone(e, 0, ""); err != nil {
+					return err
+				}
+				continue
+			}
+			read += e.Size
+		}
+
+		sum, err := c.SHA256(file)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, wake.ErrIsDir) {
+			return err
+		}
+		found.sums[file] = sum
 	}
-	return update(c, file, sum)
+
+	for dir, found := range folders {
+		if err := update(c, dir, found); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func isInside(file string) bool { return strings.HasPrefix(file, strings.TrimSuffix(In, "/")+"/") }
-
-// narrow closes a manifest to those who cannot read one of its files. A folder protects its
-// manifest by itself.
-func narrow(c *wake.Context, file string) error {
-	list := path.Join(path.Dir(file), manifest)
-	for _, name := range []string{file, list} {
-		if info, err := c.Lstat(name); err != nil || !info.Mode().IsRegular() {
-			return nil
-		}
-	}
-	return c.Inherit(list, list, file)
-}
-
-// prune removes the lines of missing files from a manifest that has moved with its folder. Their
-// events were for the old place.
-func prune(c *wake.Context, dir string) error {
-	list := path.Join(dir, manifest)
-	sums, err := load(c, list)
-	if err != nil {
-		return err
-	}
-
-	before := len(sums)
-	for name := range sums {
-		if !c.Exists(path.Join(dir, unescaper.Replace(name))) {
-			delete(sums, name)
-		}
-	}
-	if len(sums) == before {
-		return nil
-	}
-	return save(c, list, sums, list)
-}
 
 // escaper escapes a name as sha256sum does. The line of an escaped name starts with a backslash.
 var escaper = strings.NewReplacer("\\", `\\`, "\n", `\n`, "\r", `\r`)
 
 var unescaper = strings.NewReplacer(`\\`, "\\", `\n`, "\n", `\r`, "\r")
 
-// update sets a file's checksum in its folder's manifest. An empty sum removes the file's line.
-func update(c *wake.Context, file, sum string) error {
-	dir, name := path.Split(file)
-	sums, err := load(c, dir+manifest)
+// update applies the changes of a folder to its manifest.
+func update(c *wake.Context, dir string, found *changes) error {
+	list := path.Join(dir, manifest)
+	if len(found.sums) == 0 && !found.moved {
+		return narrow(c, list, found.touched)
+	}
+	sums, err := load(c, list)
 	if err != nil {
 		return err
 	}
-	name = escaper.Replace(name)
-	switch {
-	case sums[name] == sum:
-		return narrow(c, file)
-	case sum == "":
-		delete(sums, name)
-		return save(c, dir+manifest, sums, dir+manifest)
+
+	isChanged := found.moved && prune(c, dir, sums)
+	sources := []string{list}
+	for _, file := range slices.Sorted(maps.Keys(found.sums)) {
+		name, sum := escaper.Replace(path.Base(file)), found.sums[file]
+		switch {
+		case sums[name] == sum:
+			found.touched = append(found.touched, file)
+			continue
+		case sum == "":
+			delete(sums, name)
+		default:
+			sums[name] = sum
+			sources = append(sources, file)
+		}
+		isChanged = true
 	}
-	sums[name] = sum
-	return save(c, dir+manifest, sums, dir+manifest, file)
+
+	if isChanged {
+		if err := save(c, list, sums, sources); err != nil {
+			return err
+		}
+	}
+	return narrow(c, list, found.touched)
 }
 
-func save(c *wake.Context, list string, sums map[string]string, from ...string) error {
+// narrow closes a manifest to those who cannot read one of its files. A folder protects its
+// manifest by itself.
+func narrow(c *wake.Context, list string, files []string) error {
+	isIrregular := func(name string) bool {
+		info, err := c.Lstat(name)
+		return err != nil || !info.Mode().IsRegular()
+	}
+	files = slices.DeleteFunc(files, isIrregular)
+	if len(files) == 0 || isIrregular(list) {
+		return nil
+	}
+	return c.Inherit(list, append([]string{list}, files...)...)
+}
+
+// prune removes the lines of missing files, whose events were for the folder's old place. It
+// reports whether there were any.
+func prune(c *wake.Context, dir string, sums map[string]string) bool {
+	before := len(sums)
+	for name := range sums {
+		if !c.Exists(path.Join(dir, unescaper.Replace(name))) {
+			delete(sums, name)
+		}
+	}
+	return len(sums) < before
+}
+
+func save(c *wake.Context, list string, sums map[string]string, from []string) error {
 	if len(sums) == 0 {
 		return c.Remove(list)
 	}

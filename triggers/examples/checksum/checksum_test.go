@@ -13,11 +13,13 @@ const (
 	sumEmpty = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 )
 
+func handleAll(w *waketest.World, events ...wake.Event) error { return HandleBatch(w.Context, events) }
+
 func TestHandle(t *testing.T) {
 	w := waketest.New(t, map[string]string{"/data/x/b": "hello", "/data/x/a": "", "/data/c": "hello"})
 	handle := func(e wake.Event) {
 		t.Helper()
-		if err := Handle(w.Context, e); err != nil {
+		if err := handleAll(w, e); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -59,7 +61,7 @@ func TestOddNames(t *testing.T) {
 		sumEmpty + "  e\\rf\n" + sumEmpty + "  \xff\n"
 	for range 2 {
 		for name := range w.Files() {
-			if err := Handle(w.Context, w.Arrive(name)); err != nil {
+			if err := handleAll(w, w.Arrive(name)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -71,7 +73,7 @@ func TestOddNames(t *testing.T) {
 		if err := w.RemoveAll(name); err != nil {
 			t.Fatal(err)
 		}
-		if err := Handle(w.Context, w.Event(wake.Remove, name)); err != nil {
+		if err := handleAll(w, w.Event(wake.Remove, name)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -92,10 +94,51 @@ func TestPrivate(t *testing.T) {
 		mode fs.FileMode
 	}{{"/data/public", 0o644}, {"/data/pin", 0o600}, {"/data/public", 0o600}} {
 		w.Write(step.name, "changed")
-		err := Handle(w.Context, w.Arrive(step.name))
+		err := handleAll(w, w.Arrive(step.name))
 		info, serr := w.Stat("/data/SHA256SUMS")
 		if err != nil || serr != nil || info.Mode() != step.mode {
 			t.Errorf("after %s: %v, %v, %v", step.name, info, err, serr)
 		}
+	}
+}
+
+// TestBatch checks that each manifest of a batch has the lines and the readers of its own files.
+func TestBatch(t *testing.T) {
+	w := waketest.New(t, map[string]string{
+		"/data/x/a": "", "/data/x/b": "hello", "/data/x/SHA256SUMS": sumEmpty + "  gone\n",
+		"/data/y/a": "", "/data/y/pin": "hello",
+	})
+	if err := w.Chmod("/data/y/pin", 0o600); err != nil {
+		t.Fatal(err)
+	}
+	err := handleAll(w, w.Arrive("/data/x/b"), w.Arrive("/data/y/a"), w.Event(wake.Remove, "/data/x/gone"),
+		w.Arrive("/data/y/pin"), w.Arrive("/data/x/a"), w.Event(wake.Remove, "/data/z/never"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for list, want := range map[string]struct {
+		text string
+		mode fs.FileMode
+	}{
+		"/data/x/SHA256SUMS": {sumEmpty + "  a\n" + sumHello + "  b\n", 0o644},
+		"/data/y/SHA256SUMS": {sumEmpty + "  a\n" + sumHello + "  pin\n", 0o600},
+	} {
+		if info, err := w.Stat(list); err != nil || info.Mode() != want.mode || w.Read(list) != want.text {
+			t.Errorf("%s: %v, %v\n%s", list, info, err, w.Read(list))
+		}
+	}
+}
+
+// TestLargeFiles checks that a batch does not add up more large files than one call may read.
+func TestLargeFiles(t *testing.T) {
+	w := waketest.New(t, map[string]string{"/data/a": "", "/data/b": ""})
+	a, b := w.Arrive("/data/a"), w.Arrive("/data/b")
+	a.Size, b.Size = 40<<30, 40<<30
+	if err := handleAll(w, a, b); err != nil {
+		t.Fatal(err)
+	}
+	if got := w.Read("/data/SHA256SUMS"); got != sumEmpty+"  a\n" || len(w.Host.Postponed) != 1 {
+		t.Errorf("%q, postponed: %v", got, w.Host.Postponed)
 	}
 }
