@@ -1,8 +1,14 @@
 package partition
 
 import (
+	"encoding/csv"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -76,4 +82,63 @@ func TestOddFiles(t *testing.T) {
 	if err := Handle(w.Context, w.Arrive("/events/a.jsonl")); err != nil || w.Read("/tables/rejected/a.jsonl") != cyrillic {
 		t.Errorf("%q, %v", w.Files(), err)
 	}
+}
+
+// TestManyLines compares the tables with what package json reads. The file has more days than a
+// call may have open files, is written in several parts, and gains a column in its last line.
+func TestManyLines(t *testing.T) {
+	names := []string{`"a"`, `"b,c"`, `""`, `"\u0061"`, `"q\""`, `"\\"`, `"é"`, `"}"`}
+	values := []string{
+		`1`, `-1.50e+3`, `true`, `null`, `"null"`, `""`, `" x "`, `"\\"`, `"a\\\"b"`, `"\u00e9\n"`, `"},\"a\":"`, `{}`,
+		`[ ]`, `{"a": {"time": "]\""}, "b" : [1, "\\"]}`, `"` + strings.Repeat("long", 2000) + `"`,
+	}
+	random := rand.New(rand.NewPCG(1, 2))
+	pick := func(list ...string) string { return list[random.IntN(len(list))] }
+	var lines []string
+	for i := range 3000 {
+		line := fmt.Sprintf(`{"time":"%d-01-02T10:00"`, 1900+i%100)
+		for range random.IntN(5) {
+			line += pick(",", " ,\t") + pick(names...) + pick(":", " : ") + pick(values...)
+		}
+		lines = append(lines, pick("", " ")+line+pick("}", " } "))
+	}
+	lines = append(lines, `{"late":1,"time":"1900-01-02"}`)
+
+	w := waketest.New(t, map[string]string{"/events/a.jsonl": strings.Join(lines, "\n")})
+	if err := Handle(w.Context, w.Arrive("/events/a.jsonl")); err != nil {
+		t.Fatal(err)
+	}
+	files := w.Files()
+	for file, want := range tablesFor(t, lines) {
+		if got, err := csv.NewReader(strings.NewReader(files[file])).ReadAll(); !reflect.DeepEqual(got, want) {
+			t.Fatalf("%s: %v\n got %.40q\nwant %.40q", file, err, got, want)
+		}
+	}
+}
+
+// tablesFor returns the rows of each table, by its path.
+func tablesFor(t *testing.T, lines []string) map[string][][]string {
+	objects, known := make([]map[string]json.RawMessage, len(lines)), map[string]json.RawMessage{}
+	for i, line := range lines {
+		if err := json.Unmarshal([]byte(line), &objects[i]); err != nil {
+			t.Fatal(err)
+		}
+		maps.Copy(known, objects[i])
+	}
+
+	tables, columns := map[string][][]string{}, slices.Sorted(maps.Keys(known))
+	for _, object := range objects {
+		row := make([]string, len(columns))
+		for i, column := range columns {
+			if json.Unmarshal(object[column], &row[i]) != nil {
+				row[i] = string(object[column])
+			}
+		}
+		file := "/tables/date=" + string(object["time"][1:11]) + "/a.csv"
+		if tables[file] == nil {
+			tables[file] = [][]string{columns}
+		}
+		tables[file] = append(tables[file], row)
+	}
+	return tables
 }
