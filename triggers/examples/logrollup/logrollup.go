@@ -28,6 +28,7 @@ import (
 	"sort"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -102,28 +103,20 @@ var (
 // countLines returns the totals of a log by YYYY-MM-DD/HH, and the line that identifies its part.
 func countLines(c *wake.Context, file string) (hours map[string]*count, first string, err error) {
 	hours = map[string]*count{}
+	// A script pays for each variable of a function that it calls, so the lines are counted in blocks.
+	var block []wake.LogLine
+	add := func() {
+		first = countBlock(hours, first, block)
+		block = block[:0]
+	}
 	err = c.EachLogLine(file, func(line wake.LogLine) error {
-		if first == "" || line.First {
-			first = line.Text
-		}
-		hour := "unknown/00"
-		if !line.Time.IsZero() {
-			hour = line.Time.Format("2006-01-02/15")
-		}
-		n := hours[hour]
-		if n == nil {
-			n = &count{}
-			hours[hour] = n
-		}
-		n.lines++
-		switch line.Level {
-		case "error":
-			n.errors++
-		case "warning":
-			n.warnings++
+		block = append(block, line)
+		if len(block) == blockLines {
+			add()
 		}
 		return nil
 	})
+	add()
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, wake.ErrFormat) {
 		c.Log("not counted:", err) // it was removed, or is not valid gzip
 	}
@@ -131,6 +124,44 @@ func countLines(c *wake.Context, file string) (hours map[string]*count, first st
 		return nil, "", nil
 	}
 	return hours, first, err
+}
+
+const blockLines = 128
+
+// countBlock adds lines to the totals, and returns the line that identifies the part so far.
+func countBlock(hours map[string]*count, first string, block []wake.LogLine) string {
+	var n *count // of the hour that begins at from, in Unix seconds
+	var from int64
+	for i := range block {
+		line := &block[i]
+		if first == "" || line.First {
+			first = line.Text
+		}
+		if at := line.Time.Unix(); n == nil || at < from || at >= from+3600 {
+			n, from = countOf(hours, line.Time), line.Time.Truncate(time.Hour).Unix()
+		}
+
+		n.lines++
+		switch line.Level {
+		case "error":
+			n.errors++
+		case "warning":
+			n.warnings++
+		}
+	}
+	return first
+}
+
+// countOf returns the totals of a time's hour, and adds the hour if it is new.
+func countOf(hours map[string]*count, t time.Time) *count {
+	hour := "unknown/00"
+	if !t.IsZero() {
+		hour = t.Format("2006-01-02/15")
+	}
+	if hours[hour] == nil {
+		hours[hour] = &count{}
+	}
+	return hours[hour]
 }
 
 // rotation matches what rotation adds to a log's name: a date, a number, or .gz.
