@@ -25,7 +25,7 @@ import (
 	"io/fs"
 	"path"
 	"regexp"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -183,19 +183,39 @@ func replace(c *wake.Context, table string, row []string, source string, isSame 
 	if err != nil {
 		return fmt.Errorf("%s: %w", table, err)
 	}
-	rows := [][]string{row}
-	for i, other := range old {
-		other = append(other, "")[:len(header)] // tables from the first release have no part column
-		isReplaced := other[0] == row[0] && other[4] == "" || other[4] == row[4] && isSame(other[0])
-		if i > 0 && !isReplaced {
-			rows = append(rows, other)
+
+	rows := old[min(len(old), 1):]
+	for i := range rows {
+		if len(rows[i]) != len(header) { // tables from the first release have no part column
+			rows[i] = append(rows[i], "")[:len(header)]
 		}
 	}
-	sort.Slice(rows, func(i, j int) bool { return rows[i][0]+rows[i][4] < rows[j][0]+rows[j][4] })
+	rows = withRow(rows, row, isSame)
+
 	var out bytes.Buffer
 	w := csv.NewWriter(&out)
 	if err := errors.Join(w.Write(header), w.WriteAll(rows)); err != nil {
 		return err
 	}
 	return c.WriteFileFrom(table, out.Bytes(), table, source)
+}
+
+// withRow puts a row in its place among the sorted rows, and drops those that it replaces. The loop
+// calls nothing for the rows of other parts, so a script runs it as bytecode.
+func withRow(rows [][]string, row []string, isSame func(log string) bool) [][]string {
+	log, part := row[0], row[4]
+	kept, place := rows[:0], 0
+	for _, other := range rows {
+		if other[0] == log && other[4] == "" {
+			continue
+		}
+		if other[4] == part && isSame(other[0]) {
+			continue
+		}
+		kept = append(kept, other)
+		if other[0] < log || other[0] == log && other[4] < part {
+			place = len(kept)
+		}
+	}
+	return slices.Insert(kept, place, row)
 }
