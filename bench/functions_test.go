@@ -22,8 +22,10 @@ func TestFunctionSteps(t *testing.T) {
 	sizes := quickSizes
 	sizes.backlog, sizes.hostile, sizes.foreground, sizes.million, sizes.drained = 2000, 100, 300*time.Millisecond, 2000, 200
 	sizes.deploys, sizes.passed, sizes.parts = 2, 500, 100
+	sizes.sampleDivisor = 1000
 	c := &config{wakefs: binary, dir: t.TempDir(), disks: 3, rounds: 1, json: true, sizes: &sizes,
-		match: regexp.MustCompile("^(drain|pipeline|deploy|apply|worker|foreground|million|pass|outcomes)$")}
+		match: regexp.MustCompile("^(drain|pipeline|deploy|apply|worker|foreground|million|pass|outcomes|samples)$")}
+	c.sampleMatch = regexp.MustCompile("^" + sampleRows[0].name() + "$")
 	var out bytes.Buffer
 	must(t, run(t.Context(), c, &out, &progress{out: t.Output(), start: time.Now()}))
 	var back struct {
@@ -37,7 +39,7 @@ func TestFunctionSteps(t *testing.T) {
 	for _, m := range []metric{drainTrivial, drainCopy, deployP50, deployP99, rollbackP99, workerMemory, foreRead,
 		foreWrite, busyRead, busyWrite, hostileRead, hostileWrite, millionDisk, millionMemory, millionList, millionLatency,
 		millionDrop, millionStall, workersIdle, applyRatio, applyUnchanged, passRate, passAlone, passWrite, passCalls, passLatency,
-		outcomesListed, outcomesMemory, pipelineWait} {
+		outcomesListed, outcomesMemory, pipelineWait, sampleRows[0].growth()} {
 		if len(samples[m.name]) == 0 {
 			t.Errorf("%s has no figure", m.name)
 		}

@@ -46,14 +46,16 @@ type config struct {
 	only   string // regular expression over workload names
 	list   bool
 
-	s3Peers  []string // other S3 servers, as URLs or scripts
-	jobRows  string   // regular expression over the names of the rows of main-job
-	viaMount bool     // the step offsite writes its files through the mount
-	network  networkConfig
+	s3Peers    []string // other S3 servers, as URLs or scripts
+	jobRows    string   // regular expression over the names of the rows of main-job
+	sampleRows string   // likewise for the step samples
+	viaMount   bool     // the step offsite writes its files through the mount
+	network    networkConfig
 
-	match    *regexp.Regexp // compiled only
-	jobMatch *regexp.Regexp // compiled jobRows
-	sizes    *sizes         // of the workloads, by quick
+	match       *regexp.Regexp // compiled only
+	jobMatch    *regexp.Regexp // compiled jobRows
+	sampleMatch *regexp.Regexp // compiled sampleRows
+	sizes       *sizes         // of the workloads, by quick
 }
 
 // networkConfig holds the flags of the step network.
@@ -93,6 +95,12 @@ func (c *config) validate() error {
 	}
 	if !slices.ContainsFunc(jobRowNames(), c.jobMatch.MatchString) {
 		return fmt.Errorf("--main-job-rows matches none of %q", jobRowNames())
+	}
+	if c.sampleMatch, err = regexp.Compile(c.sampleRows); err != nil {
+		return fmt.Errorf("--samples-rows: %w", err)
+	}
+	if !slices.ContainsFunc(sampleRowNames(), c.sampleMatch.MatchString) {
+		return fmt.Errorf("--samples-rows matches none of %q", sampleRowNames())
 	}
 	if err := c.findPeerScripts(); err != nil {
 		return err
@@ -166,6 +174,7 @@ func command() *cobra.Command {
 		"compare the step s3 with this `SERVER`: a script that runs it, or http://ACCESS_KEY:SECRET@HOST:PORT/BUCKET; "+
 			"with several, the best counts")
 	f.StringVar(&c.jobRows, "main-job-rows", "", "run only the rows of the step main-job whose name matches this `REGEX`")
+	f.StringVar(&c.sampleRows, "samples-rows", "", "run only the rows of the step samples whose name matches this `REGEX`")
 	f.StringVar(&c.image, "image", "",
 		"the absolute path of an image's `ARCHIVE` with ffmpeg, for the calls of the step images; needs root and podman")
 	f.IntVar(&c.disks, "disks", 3, "disk folders of the node")

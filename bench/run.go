@@ -144,6 +144,7 @@ func (b *bench) allSteps() []step {
 		step{latencyName, b.latency}, step{invocationsName, b.invocations}, step{drainName, b.drain},
 		step{pipelineName, b.pipeline}, step{undoName, b.undo}, step{deployName, b.deploys}, step{applyName, b.apply},
 		step{programsName, b.programs}, step{imagesName, b.images}, step{mainJobName, b.mainJob},
+		step{samplesName, b.samples},
 		step{s3Name, b.s3}, step{s3MountName, b.s3Mount},
 		step{workerName, b.workers}, step{foregroundName, b.foreground}, step{millionName, b.million},
 		step{passName, b.pass}, step{outcomesName, b.outcomes},

@@ -37,6 +37,7 @@ type sizes struct {
 	smallDisk     int64         // bytes of each disk of the step space
 	capacities    int           // how many times that step overwrites them
 	jobDivisor    int           // the step main-job has this fraction of its files
+	sampleDivisor int           // the step samples has this fraction of its inputs
 	jobTimeout    time.Duration // for one of its rows on a peer
 	video         time.Duration // length of the one that is transcoded
 	settle        time.Duration // pause before memory is measured
@@ -50,7 +51,7 @@ var (
 		passed: 20_000, parts: 10_000,
 		backlog: 100_000, hostile: 300, foreground: 10 * time.Second, million: 1_000_000, many: 1_000_000, looks: 5000,
 		smallDisk: 512 << 20, capacities: 10, jobDivisor: 1, jobTimeout: 10 * time.Minute,
-		video: 30 * time.Second, settle: 3 * time.Second,
+		sampleDivisor: 1, video: 30 * time.Second, settle: 3 * time.Second,
 		offsite: offsiteSizes{files: 1_000_000, rounds: 30, started: time.Minute, written: 15 * time.Second,
 			idle: 35 * time.Second, backlog: 1 << 30},
 		network: networkSizes{files: 500, tree: 1000, copied: 100, transactions: 200, reads: 1500, turns: 150,
@@ -60,7 +61,7 @@ var (
 		passed: 2000, parts: 500,
 		backlog: 10_000, hostile: 100, foreground: time.Second, million: 20_000, many: 2 * growthTree, looks: 500,
 		smallDisk: 96 << 20, capacities: 1, jobDivisor: 50, jobTimeout: time.Minute,
-		video: time.Second, settle: 300 * time.Millisecond,
+		sampleDivisor: 128, video: time.Second, settle: 300 * time.Millisecond,
 		offsite: offsiteSizes{files: 2000, rounds: 3, idle: time.Second, backlog: 128 << 20},
 		network: networkSizes{files: 25, tree: 50, copied: 5, transactions: 20, reads: 100, turns: 20,
 			rows: 2000, scans: 2, large: 8 << 20}}
