@@ -25,12 +25,12 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 `
 
-// How often a batch logs in; a rename takes two connections. fetch lists, copies and looks again,
-// and then looks, renames, reads, deletes and cleans up. deliver looks for earlier attempts,
-// uploads, looks, renames the witness and the files, and cleans up.
+// How often a batch logs in. fetch lists, copies and looks again, and then looks, renames, reads,
+// deletes and cleans up. deliver looks for earlier attempts, uploads, looks, renames the witness and
+// the files, and cleans up.
 const (
-	fetchLogins   = 9
-	deliverLogins = 8
+	fetchLogins   = 8
+	deliverLogins = 6
 )
 
 // A conveyor takes files from a share through a function to an SFTP server.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -37,14 +38,18 @@ func newPartner(t *testing.T) *partner {
 	return p
 }
 
-// folderIn returns the folder that a command names on one of rclone's remotes.
-func folderIn(cmd *wake.Cmd, remote string) string {
+// remotePath matches the arguments of rclone that name a folder on the server.
+var remotePath = regexp.MustCompile(`^(?:server:|again:|:combine,.*':\w+/)(.*)`)
+
+// folderIn returns the first or the second folder of the server that a command names.
+func folderIn(cmd *wake.Cmd, index int) string {
+	var folders []string
 	for _, arg := range cmd.Args {
-		if folder, ok := strings.CutPrefix(arg, remote+":"); ok {
-			return strings.ToLower(folder) + "/"
+		if match := remotePath.FindStringSubmatch(arg); match != nil {
+			folders = append(folders, strings.ToLower(match[1])+"/")
 		}
 	}
-	return ""
+	return append(folders, "", "")[index]
 }
 
 func (p *partner) rclone(cmd *wake.Cmd) int {
@@ -59,7 +64,7 @@ func (p *partner) rclone(cmd *wake.Cmd) int {
 
 	p.commands++
 	maps.DeleteFunc(p.hidden, func(name, _ string) bool {
-		isPurged := cmd.Args[1] == "purge" && strings.HasPrefix(name, folderIn(cmd, "server"))
+		isPurged := cmd.Args[1] == "purge" && strings.HasPrefix(name, folderIn(cmd, 0))
 		return isPurged || p.commands == p.scan && path.Base(name) == "a"
 	})
 	if p.commands == p.cut {
@@ -72,9 +77,9 @@ func (p *partner) rclone(cmd *wake.Cmd) int {
 
 // apply runs a command for one file, and returns its message.
 func (p *partner) apply(cmd *wake.Cmd, name string) string {
-	file := folderIn(cmd, "server") + strings.ToLower(name)
+	file := folderIn(cmd, 0) + strings.ToLower(name)
 	content, isThere := p.hidden[file]
-	switch to := folderIn(cmd, "again"); {
+	switch to := folderIn(cmd, 1); {
 	case cmd.Args[1] == "copy":
 		p.hidden[file] = p.Read(path.Join(cmd.Args[3], name))
 		return "Copied"

@@ -2,6 +2,7 @@ package wakerclone
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"path"
@@ -91,9 +92,9 @@ func shareOf(folder string) string {
 	return share
 }
 
-// Move renames files into another folder, on two connections; see also CanRename. A file whose new
-// name is taken stays where it is, unless replace is set. If the server cannot replace a file in
-// one step, the old file is deleted first.
+// Move renames files into another folder; see also CanRename. A file whose new name is taken stays
+// where it is, unless replace is set. If the server cannot replace a file in one step, the old file
+// is deleted first.
 //
 // A file that an importer takes at once may be reported as failed, although it has moved.
 func (r *Remote) Move(folder string, names []string, to string, replace bool) (Failures, error) {
@@ -119,9 +120,29 @@ func (r *Remote) move(folder string, names []string, to, ifTaken string) (Failur
 	if r.server.Kind == "s3" {
 		done = "Deleted" // which follows the copy
 	}
-	// Checks beside the renames would take a third connection.
-	return r.runEach(folder, names, done, "move", ifTaken, "--check-first", "--server-side-across-configs",
-		r.at(folder), secondName+":"+r.asFolder(to))
+	source, target := r.endsOfMove(folder, to)
+	// Checks beside the renames would take a further connection.
+	return r.runEach(folder, names, done, "move", ifTaken, "--check-first", "--server-side-across-configs", source, target)
+}
+
+// endsOfMove returns rclone's names for the two folders of a move. rclone logs in for each folder
+// that it is given. But its backend combine reaches both from the top, with one login. That needs
+// a login that has worked, since at the top of SMB a wrong password would be tried for each file.
+func (r *Remote) endsOfMove(folder, to string) (source, target string) {
+	from, into := strings.Trim(folder, "/"), strings.Trim(to, "/")
+	hasLogins := r.server.Kind == "sftp" || r.server.Kind == "smb"
+	haveSameTop := path.IsAbs(folder) == path.IsAbs(to) && fs.ValidPath(from) && fs.ValidPath(into)
+	if !hasLogins || !r.reached || !haveSameTop || !r.CanRename(folder, to) {
+		return r.at(folder), secondName + ":" + r.asFolder(to)
+	}
+
+	top := remoteName + ":"
+	if path.IsAbs(folder) {
+		top += "/"
+	}
+	// Each end has its own backend with its own name, so that neither folder lies in the other.
+	const end = ":combine,upstreams='%s=%s':%[1]s/%[3]s"
+	return fmt.Sprintf(end, "from", top, from), fmt.Sprintf(end, "into", top, into)
 }
 
 // Delete removes files.
