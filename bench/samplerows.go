@@ -45,7 +45,7 @@ const (
 
 	toOut    = "Out=/out"
 	toHook   = "URL=SERVICE/ Key=key"
-	toBucket = "Bucket=SERVICE/bucket/ KeyID=key Key=key"
+	toBucket = "Bucket=SERVICE/bucket/ KeyID=id Key=key"
 )
 
 var sampleRows = []sampleRow{

@@ -130,7 +130,10 @@ func (n *node) prepareSample(ctx context.Context, row *sampleRow, size int, serv
 	for setting := range strings.FieldsSeq(strings.ReplaceAll(row.settings, "SERVICE", service)) {
 		install = append(install, "--set", setting)
 	}
-	for _, args := range [][]string{{"secret", "add", "key", "--file", secret}, install, {"function", "disable", row.sample}} {
+	for _, args := range [][]string{
+		{"secret", "add", "id", "--file", secret}, {"secret", "add", "key", "--file", secret},
+		install, {"function", "disable", row.sample},
+	} {
 		if err := program(ctx, n.binary, append(args, "--data", n.data)...); err != nil {
 			return err
 		}
