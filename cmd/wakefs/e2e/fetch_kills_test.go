@@ -26,8 +26,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 `
 
 // How often a batch logs in. fetch lists, copies and looks again, and then looks, renames, reads,
-// deletes and cleans up. deliver looks for earlier attempts, uploads, looks, renames the witness and
-// the files, and cleans up.
+// deletes and cleans up. deliver looks for earlier attempts, uploads, looks, renames the witness
+// and the files, and cleans up.
 const (
 	fetchLogins   = 8
 	deliverLogins = 6

@@ -75,8 +75,8 @@ const (
 
 // tables converts one file. Its memory does not grow with the number of lines.
 //
-// A script pays most for its calls, and least for loops without maps, which run as bytecode. So each
-// step takes a whole block of lines.
+// A script pays most for its calls, and least for loops without maps, which run as bytecode. So
+// each step takes a whole block of lines.
 type tables struct {
 	c            *wake.Context
 	source, name string
