@@ -24,7 +24,7 @@ const (
 
 	// smallShare is how many times the large input exceeds the small one.
 	smallShare = 16
-	// maxGrowth is the goal for the cost of a unit of the large input, divided by that of the small.
+	// maxGrowth is the goal for the cost of a unit in the large input, against the small input.
 	maxGrowth = 2
 )
 
