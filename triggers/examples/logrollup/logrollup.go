@@ -42,6 +42,10 @@ var (
 	//
 	//wake:param folder
 	Out = "/rollup"
+	// The encoding of logs without a byte order mark, such as windows-1252 or shift_jis.
+	//
+	//wake:param
+	Encoding = "utf-8"
 )
 
 var header = []string{"log", "lines", "warnings", "errors", "part"}
@@ -51,13 +55,16 @@ type count struct{ lines, warnings, errors int }
 
 // Handle counts the lines of the log that arrived.
 func Handle(c *wake.Context, e wake.Event) error {
+	if err := c.SetEncoding(Encoding); err != nil {
+		return err
+	}
 	if e.Type == wake.Attrib {
 		return c.Follow(e, wake.Results{In: In, Out: Out, Of: func(source string) ([]string, error) { return tablesOf(c, source) }})
 	}
 
 	hours, first, err := countLines(c, e.Path)
 	if errors.Is(err, wake.ErrFormat) {
-		return c.Reject(e, "it is not counted, because it cannot be unpacked; it may be damaged or incomplete")
+		return c.Reject(e, "it is not counted, because it cannot be unpacked or decoded: "+wake.ReasonOf(err))
 	}
 	if err != nil {
 		return err
@@ -118,7 +125,7 @@ func countLines(c *wake.Context, file string) (hours map[string]*count, first st
 	})
 	add()
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, wake.ErrFormat) {
-		c.Log("not counted:", err) // it was removed, or is not valid gzip
+		c.Log("not counted:", err) // it was removed, or is not valid gzip or text
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, "", nil

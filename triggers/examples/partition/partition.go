@@ -1,7 +1,7 @@
 // Converts JSON Lines to CSV tables partitioned by day. Each line of NAME.jsonl below In goes to
 // date=YYYY-MM-DD/NAME.csv in Out, according to its time. The columns are all the fields that occur
-// in the file. Lines that are not JSON objects in UTF-8 go to rejected/NAME.jsonl in Out. A file
-// that arrives again replaces its earlier output, which stays when the file is removed or moved.
+// in the file. Lines that are not JSON objects go to rejected/NAME.jsonl in Out. A file that
+// arrives again replaces its earlier output, which stays when the file is removed or moved.
 //
 //wake:on ready ${In}/**/*.{jsonl,JSONL} !${Out}/rejected/**
 //wake:on attrib ${In}/**
@@ -21,7 +21,6 @@ import (
 	"sort"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -39,10 +38,17 @@ var (
 	//
 	//wake:param
 	Field = "time"
+	// The encoding of files without a byte order mark, such as windows-1252 or shift_jis.
+	//
+	//wake:param
+	Encoding = "utf-8"
 )
 
 // Handle writes the tables for the file that arrived.
 func Handle(c *wake.Context, e wake.Event) error {
+	if err := c.SetEncoding(Encoding); err != nil {
+		return err
+	}
 	if e.Type != wake.Arrive {
 		return c.Follow(e, wake.Results{In: In, Out: Out, Of: func(source string) ([]string, error) { return resultsOf(c, source) }})
 	}
@@ -50,7 +56,12 @@ func Handle(c *wake.Context, e wake.Event) error {
 	// Usually the first lines have all columns, and one pass is enough.
 	t := &tables{c: c, source: e.Path, name: nameOf(e.Path)}
 	for {
-		if err := t.convert(); err != nil {
+		err := t.convert()
+		if errors.Is(err, wake.ErrFormat) {
+			c.Log(err)
+			return errors.Join(dropOld(c, t.name), c.Reject(e, wake.ReasonOf(err)))
+		}
+		if err != nil {
 			return err
 		}
 		if !t.isOutdated {
@@ -232,7 +243,7 @@ func (b *block) check() {
 		text := strings.TrimSpace(line)
 		switch {
 		case text == "":
-		case text[0] == '{' && json.Valid([]byte(line)) && utf8.ValidString(line):
+		case text[0] == '{' && json.Valid([]byte(line)):
 			b.objects = append(b.objects, text)
 		default:
 			b.others = append(b.others, line)

@@ -50,9 +50,7 @@ func TestOddFiles(t *testing.T) {
 	long := strings.Repeat("x", 2<<20)
 	for content, want := range map[string]string{
 		"": "", "\n\r\n": "",
-		"\ufeff{\"time\":\"2026-01-05\",\"a\":\"ü\"}\r\n": "a,time\nü,2026-01-05\n",
-		// Windows-1252
-		"{\"time\":\"2026-01-05\",\"a\":\"\xfc\"}\n":       "a,time\nü,2026-01-05\n",
+		"\ufeff{\"time\":\"2026-01-05\",\"a\":\"ü\"}\r\n":  "a,time\nü,2026-01-05\n",
 		"{\"time\":\"2026-01-05\",\"a\":\"" + long + "\"}": "a,time\n" + long + ",2026-01-05\n",
 		"\xff\xfe{\x00\"\x00a\x00\"\x00:\x001\x00}\x00":    "a\n1\n",
 	} {
@@ -77,9 +75,18 @@ func TestOddFiles(t *testing.T) {
 			t.Errorf("%.80q: %.80q", content, got)
 		}
 	}
-	const cyrillic = "{\"a\":\"\xcc\xee\xf1\xea\xe2\xe0\"}\n"
-	w := waketest.New(t, map[string]string{"/events/a.jsonl": cyrillic})
-	if err := Handle(w.Context, w.Arrive("/events/a.jsonl")); err != nil || w.Read("/tables/rejected/a.jsonl") != cyrillic {
+}
+
+func TestFileInAnotherEncoding(t *testing.T) {
+	const name = "/events/a.jsonl"
+	w := waketest.New(t, map[string]string{name: "{\"time\":\"2026-01-05\",\"a\":\"\xfc\"}\n"})
+	if err := Handle(w.Context, w.Arrive(name)); err != nil || !strings.Contains(w.Host.Rejected[name], "line 1 is not UTF-8") {
+		t.Errorf("%q, %v", w.Host.Rejected, err)
+	}
+
+	Encoding = "windows-1252"
+	defer func() { Encoding = "utf-8" }()
+	if err := Handle(w.Context, w.Arrive(name)); err != nil || w.Read("/tables/date=2026-01-05/a.csv") != "a,time\nü,2026-01-05\n" {
 		t.Errorf("%q, %v", w.Files(), err)
 	}
 }
