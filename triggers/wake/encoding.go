@@ -27,18 +27,8 @@ func (c *Context) SetEncoding(name string) error {
 		return Permanent(&contextError{text, fs.ErrInvalid})
 	}
 
-	if named == unicode.UTF8 {
-		c.charset.Store(nil)
-	} else {
-		c.charset.Store(&charset{name, named})
-	}
+	c.charset.Store(&name)
 	return nil
-}
-
-// A charset is the encoding of files without a byte order mark. A nil *charset is UTF-8.
-type charset struct {
-	name string
-	encoding.Encoding
 }
 
 // whereToSetEncoding ends an error that names the option.
@@ -49,13 +39,13 @@ const whereToSetEncoding = " (with Context.SetEncoding, or as the function's par
 const zeroFree = 256
 
 // newText returns a reader of r as UTF-8, with buffers of size bytes. Every line ending contains
-// \n. Reading fails with a badRecord at the first byte that the encoding does not have.
-func newText(r io.Reader, size int, unmarked *charset) *bufio.Reader {
+// \n. Reading fails with a badRecord at the first byte that the encoding does not have. unmarked is
+// nil, or a name that SetEncoding has accepted.
+func newText(r io.Reader, size int, unmarked *string) *bufio.Reader {
 	t := &text{encoding: "UTF-8"}
 	fallback := transform.Transformer(transform.Nop)
-	if unmarked != nil {
-		t.encoding = unmarked.name
-		fallback = exactDecoder{unmarked.NewDecoder()}
+	if named, err := htmlindex.Get(*cmp.Or(unmarked, &t.encoding)); err == nil && named != unicode.UTF8 {
+		t.encoding, fallback = *unmarked, exactDecoder{named.NewDecoder()}
 	}
 	decoded := transform.NewReader(r, transform.Chain(unicode.BOMOverride(fallback), encoding.UTF8Validator))
 

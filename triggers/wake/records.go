@@ -96,16 +96,12 @@ func (c *Context) EachRow(name string, options TableOptions, each func(row map[s
 //
 // It streams, and handles encodings, compression and errors from each as in [Context.EachLine].
 func (c *Context) EachJSON(name string, each func(record map[string]any) error) error {
-	return c.text(name, func(r *bufio.Reader) error {
-		return objects(r, func(d *json.Decoder) error {
-			var v map[string]any
-			if err := d.Decode(&v); err != nil {
-				return err
-			}
-			withFloats(v)
-			return callbackResult{each(v)}.err()
-		})
-	})
+	decode := func(d *json.Decoder) (record map[string]any, err error) {
+		err = d.Decode(&record)
+		withFloats(record)
+		return record, err
+	}
+	return c.text(name, func(r *bufio.Reader) error { return objects(r, decode, each) })
 }
 
 // JSONToCSV converts the objects in src, read as by EachJSON, to a CSV file with a header line, and
@@ -159,11 +155,12 @@ func jsonToCSV(w io.Writer, r *bufio.Reader, columns []string) (rows int, all []
 	}
 	row := make([]string, len(columns))
 	known := map[string]bool{}
-	err = objects(r, func(d *json.Decoder) error {
-		keys, values, err := object(d)
-		if err != nil {
-			return err
-		}
+	var keys []string
+	decode := func(d *json.Decoder) (values map[string]string, err error) {
+		keys, values, err = object(d)
+		return values, err
+	}
+	err = objects(r, decode, func(values map[string]string) error {
 		rows++
 		for _, key := range keys {
 			if !given && !known[key] {
@@ -174,7 +171,7 @@ func jsonToCSV(w io.Writer, r *bufio.Reader, columns []string) (rows int, all []
 		if !given && rows == 1 {
 			columns, row = all, make([]string, len(all))
 			if err := write(columns); err != nil {
-				return callbackResult{err}.err()
+				return err
 			}
 		}
 		if !given && len(all) > len(columns) {
@@ -183,7 +180,7 @@ func jsonToCSV(w io.Writer, r *bufio.Reader, columns []string) (rows int, all []
 		for i, key := range columns {
 			row[i] = values[key]
 		}
-		return callbackResult{write(row)}.err()
+		return write(row)
 	})
 	out.Flush()
 	if err == nil {
@@ -247,20 +244,8 @@ func noEOF(err error) error {
 	return err
 }
 
-// callbackResult wraps the error of a callback to distinguish it from a decoding error.
-type callbackResult struct{ result error }
-
-func (c callbackResult) err() error {
-	if c.result == nil {
-		return nil
-	}
-	return c
-}
-
-func (c callbackResult) Error() string { return c.result.Error() }
-
-// objects calls each once per object in a file, with the decoder positioned at the object.
-func objects(r *bufio.Reader, each func(*json.Decoder) error) error {
+// objects decodes each object of a file, and calls each with it.
+func objects[T any](r *bufio.Reader, decode func(*json.Decoder) (T, error), each func(T) error) error {
 	d := json.NewDecoder(r)
 	d.UseNumber()
 	array := false
@@ -292,23 +277,21 @@ func objects(r *bufio.Reader, each func(*json.Decoder) error) error {
 				}
 				err = errors.New("unexpected data after the array")
 			}
-			err = noEOF(err)
-			return &badRecord{fmt.Errorf("record %d: %w", n, err)}
+			return &badRecord{fmt.Errorf("record %d: %w", n, noEOF(err))}
 		}
-		err := each(d)
-		if c, ok := err.(callbackResult); ok {
-			return c.result
-		}
-		if err == io.EOF && !array {
-			return nil
-		}
-		err = noEOF(err)
+		record, err := decode(d)
 		switch err.(type) {
-		case *fs.PathError, *badRecord:
-			return err // an I/O or encoding error
+		case nil:
+			err = each(record)
+		case *fs.PathError, *badRecord: // an I/O or encoding error
+		default:
+			if err == io.EOF && !array {
+				return nil
+			}
+			err = &badRecord{fmt.Errorf("record %d: %w", n, noEOF(err))}
 		}
 		if err != nil {
-			return &badRecord{fmt.Errorf("record %d: %w", n, err)}
+			return err
 		}
 	}
 }
