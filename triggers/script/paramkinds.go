@@ -76,6 +76,9 @@ func CheckValue(p *funcapi.Param, value string) (string, error) {
 		}
 		return strconv.FormatBool(b), nil
 	}
+	if p.Kind == "secret" && value == "" && !p.Required {
+		return "", nil // no secret, in place of the default
+	}
 	if p.Kind == "folder" {
 		return checkFolder(value)
 	}
