@@ -49,6 +49,7 @@ func TestRefusals(t *testing.T) {
 		{[]string{"status", "--data", n.dir}, exitNoNode, "did you mean --data " + n.data},
 		{[]string{"up", "--data", fresh, "--disks", "0"}, exitUsage, "--disks 0"},
 		{[]string{"up", "--data", fresh, "--disk", other, "--disk", other}, exitUsage, "given twice"},
+		{[]string{"up", "--data", fresh, "--disk", other + "," + fresh}, exitUsage, "looks like several folders"},
 		{[]string{"up", "--data", fresh, "--listen", "7400"}, exitUsage, "a port, such as"},
 		{[]string{"up", "--data", fresh, "--allow-http", "example.com"}, exitUsage, "such as https://"},
 		{[]string{"secret", "add", "a/b", "--data", n.data}, exitUsage, "is not a valid secret name"},

@@ -129,6 +129,10 @@ func (c *Config) Validate() error {
 		if err != nil {
 			return err
 		}
+		if namesSeveralFolders(d) {
+			return fs.BadConfig("--disk %q looks like several folders; give each as a value of its own, "+
+				"or create this folder first", d)
+		}
 		if seen[abs] {
 			return fs.BadConfig("--disk %s is given twice: a stripe's shards belong on different disks", d)
 		}

@@ -5,6 +5,7 @@ import (
 	iofs "io/fs"
 	"net"
 	"os"
+	"regexp"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs"
@@ -25,6 +26,18 @@ func checkAddress(flag, addr, need string) error {
 		return fs.BadConfig("--%s %s: need %s", flag, addr, need)
 	}
 	return nil
+}
+
+// secondPath matches the beginning of a further path within one value.
+var secondPath = regexp.MustCompile(`[,\s]\.{0,2}/`)
+
+// namesSeveralFolders reports whether a path reads like a list, and no folder has that whole name.
+func namesSeveralFolders(p string) bool {
+	if !secondPath.MatchString(p) {
+		return false
+	}
+	_, err := os.Stat(p)
+	return errors.Is(err, iofs.ErrNotExist)
 }
 
 // Check returns an error that would prevent a node from starting with these settings, as far as it
