@@ -198,8 +198,13 @@ func load(c *wake.Context, file string) (map[string]string, error) {
 		return nil, err
 	}
 	for _, line := range strings.Split(string(data), "\n") {
-		if sum, name, ok := strings.Cut(line, "  "); ok {
-			sums[name] = strings.TrimPrefix(sum, "\\")
+		line = strings.TrimPrefix(line, "\\")
+		if tagged, ok := strings.CutPrefix(line, "SHA256 ("); ok { // from sha256sum --tag
+			if name, sum, ok := strings.CutLast(tagged, ") = "); ok {
+				sums[name] = sum
+			}
+		} else if sum, name, ok := strings.Cut(line, " "); ok && len(name) > 1 { // a space or * is the mode
+			sums[name[1:]] = sum
 		}
 	}
 	return sums, nil

@@ -82,6 +82,18 @@ func TestOddNames(t *testing.T) {
 	}
 }
 
+func TestManifestOfAnotherProgram(t *testing.T) {
+	w := waketest.New(t, map[string]string{
+		"/data/a": "", "/data/b (1)": "", "/data/c": "",
+		"/data/SHA256SUMS": sumEmpty + " *a\nSHA256 (b (1)) = " + sumEmpty + "\n",
+	})
+	err := handleAll(w, w.Arrive("/data/c"))
+	want := sumEmpty + "  a\n" + sumEmpty + "  b (1)\n" + sumEmpty + "  c\n"
+	if got := w.Read("/data/SHA256SUMS"); err != nil || got != want {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
 // TestPrivate checks the manifest of a folder with a private file: a checksum can reveal the
 // contents of a short file.
 func TestPrivate(t *testing.T) {
