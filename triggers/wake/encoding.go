@@ -31,23 +31,25 @@ func (c *Context) SetEncoding(name string) error {
 	return nil
 }
 
-// whereToSetEncoding ends an error that names the option.
-const whereToSetEncoding = " (with Context.SetEncoding, or as the function's parameter)"
-
 // zeroFree is the length of the start of a text in which a zero byte is an error, in bytes. UTF-16
 // without a mark is often valid UTF-8 otherwise. Later zeros stay, as a crash leaves them in a log.
 const zeroFree = 256
 
 // newText returns a reader of r as UTF-8, with buffers of size bytes. Every line ending contains
 // \n. Reading fails with a badRecord at the first byte that the encoding does not have. unmarked is
-// nil, or a name that SetEncoding has accepted.
-func newText(r io.Reader, size int, unmarked *string) *bufio.Reader {
+// nil, or a name that SetEncoding has accepted. In a log, such bytes stay, or become U+FFFD.
+func newText(r io.Reader, size int, unmarked *string, isLog bool) *bufio.Reader {
 	t := &text{encoding: "UTF-8"}
-	fallback := transform.Transformer(transform.Nop)
+	var fallback, check transform.Transformer = transform.Nop, encoding.UTF8Validator
 	if named, err := htmlindex.Get(*cmp.Or(unmarked, &t.encoding)); err == nil && named != unicode.UTF8 {
-		t.encoding, fallback = *unmarked, exactDecoder{named.NewDecoder()}
+		t.encoding, fallback = *unmarked, named.NewDecoder()
 	}
-	decoded := transform.NewReader(r, transform.Chain(unicode.BOMOverride(fallback), encoding.UTF8Validator))
+	if isLog {
+		check = transform.Nop
+	} else if fallback != transform.Nop {
+		fallback = exactDecoder{fallback}
+	}
+	decoded := transform.NewReader(r, transform.Chain(unicode.BOMOverride(fallback), check))
 
 	src := bufio.NewReaderSize(decoded, min(size, bufferSize/4))
 	head, _ := src.Peek(src.Size()) // the next read returns any error again
@@ -113,8 +115,11 @@ func (t *text) Read(p []byte) (n int, err error) {
 }
 
 func (t *text) fail(why string) {
-	t.err = &badRecord{fmt.Errorf("line %d is not %s text%s; save the file as UTF-8; "+
-		"if all files have another encoding, set Encoding%s", t.lines+1, t.encoding, why, whereToSetEncoding)}
+	advice := "save the file as UTF-8, or set the function's Encoding (Context.SetEncoding)"
+	if t.encoding != "UTF-8" {
+		advice = "save the file as UTF-8 with a byte order mark (BOM), or correct the function's Encoding"
+	}
+	t.err = &badRecord{fmt.Errorf("line %d is not %s text%s; %s", t.lines+1, t.encoding, why, advice)}
 }
 
 // convertEnds turns each \r and \r\n in p into \n, and returns the new length.

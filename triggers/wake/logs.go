@@ -28,13 +28,14 @@ const maxLogLine = 64 << 10
 // output of slog and similar loggers, and any line that starts with a date such as 2026-01-02. In
 // an access log, status 5xx is an error, 4xx is a warning, and other statuses have no level.
 //
-// Encodings, compression and errors from each are handled as in [Context.EachLine].
+// Encodings, compression and errors from each are handled as in [Context.EachLine]. But a log records
+// whatever others send, so a byte that is not text is no error. In UTF-8, it stays as it is.
 func (c *Context) EachLogLine(name string, each func(line LogLine) error) error {
 	info, err := c.Stat(name) // for the year, which syslog omits
 	if err != nil {
 		return err
 	}
-	return c.text(name, func(r *bufio.Reader) error {
+	read := func(r *bufio.Reader) error {
 		var last time.Time
 		return lines(r, maxLogLine, func(_ int, b []byte) error {
 			l := LogLine{Text: string(b)}
@@ -45,7 +46,8 @@ func (c *Context) EachLogLine(name string, each func(line LogLine) error) error 
 			l.Time, l.Level = last, logLevel(l.Text)
 			return each(l)
 		})
-	})
+	}
+	return c.decode(name, func(_ source, r *bufio.Reader) error { return c.readText(r, true, read) })
 }
 
 // logTime finds the timestamp near the start of a line: a date followed by HH:MM. A line that

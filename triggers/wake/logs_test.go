@@ -137,3 +137,16 @@ func TestRotatedLogs(t *testing.T) {
 		}
 	}
 }
+
+func TestLogWithAStrayByte(t *testing.T) {
+	const log = "2026-01-02 10:00:01 ERROR login of M\xfcller\n2026-01-02 10:00:02 ERROR again\n"
+	w := waketest.New(t, map[string]string{"/log": log})
+	got := ""
+	err := w.EachLogLine("/log", func(l wake.LogLine) error {
+		got += l.Text + "\n"
+		return nil
+	})
+	if err != nil || got != log {
+		t.Errorf("%q, %v", got, err)
+	}
+}

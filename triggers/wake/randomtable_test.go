@@ -33,7 +33,7 @@ func TestRandomTables(t *testing.T) {
 
 		var options wake.TableOptions
 		got, err := allRows(w.Context, options)
-		if err != nil && !strings.Contains(err.Error(), "set Encoding") {
+		if err != nil && !strings.Contains(err.Error(), "function's Encoding") {
 			refused++
 			if table.isPlain {
 				t.Fatalf("%q is refused: %v", table.text, err)
@@ -179,7 +179,7 @@ func (t *randomTable) addFooter() {
 
 // follow sets the options that an error names, as the owner of the file would.
 func (t *randomTable) follow(test *testing.T, advice string, c *wake.Context, o *wake.TableOptions) {
-	if strings.Contains(advice, "set Encoding") {
+	if strings.Contains(advice, "function's Encoding") {
 		if err := c.SetEncoding(t.encoding); err != nil {
 			test.Fatal(err)
 		}

@@ -298,7 +298,7 @@ func objects[T any](r *bufio.Reader, decode func(*json.Decoder) (T, error), each
 
 // text opens a file and calls read with its decoded text. It adds the file name to format errors.
 func (c *Context) text(name string, read func(*bufio.Reader) error) error {
-	return c.decode(name, func(_ source, r *bufio.Reader) error { return c.readText(r, read) })
+	return c.decode(name, func(_ source, r *bufio.Reader) error { return c.readText(r, false, read) })
 }
 
 // A source is a file that is being decoded.
@@ -344,12 +344,12 @@ func inMemory(data []byte) (source, *bufio.Reader) {
 }
 
 // readText calls read with the decoded text of a file, using buffers of the size of r's.
-func (c *Context) readText(r *bufio.Reader, read func(*bufio.Reader) error) error {
+func (c *Context) readText(r *bufio.Reader, isLog bool, read func(*bufio.Reader) error) error {
 	plain, err := decompress(r)
 	if err != nil {
 		return err
 	}
-	return read(newText(plain, r.Size(), c.charset.Load()))
+	return read(newText(plain, r.Size(), c.charset.Load(), isLog))
 }
 
 // badRecord marks an error in the file's format, as opposed to an I/O error or an error from a

@@ -64,8 +64,7 @@ func ReasonOf(err error) string {
 		text = err.Error()
 	}
 
-	text = strings.Replace(plainCSVErrors.Replace(text), whereToSetEncoding, tabular.WhereToSet, 1)
-	text, _, namesOption := strings.Cut(text, tabular.WhereToSet)
+	text, _, namesOption := strings.Cut(plainCSVErrors.Replace(text), tabular.WhereToSet)
 	if remedy := strings.LastIndex(text, "; if "); namesOption && remedy > 0 {
 		return text[:remedy]
 	}

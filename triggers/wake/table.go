@@ -121,7 +121,7 @@ func (c *Context) openTable(
 		if m := magic(r); workbook || m == zipMagic || m == oleMagic {
 			return use(openWorkbook(f, r, o.Sheet, hints))
 		}
-		return c.readText(r, func(r *bufio.Reader) error { return use(openCSV(r, hints)) })
+		return c.readText(r, false, func(r *bufio.Reader) error { return use(openCSV(r, hints)) })
 	})
 }
 

@@ -120,6 +120,18 @@ func TestAmbiguousCSV(t *testing.T) {
 			`the table could begin in line 1 or in line 2; remove the lines above it, or set HeaderLine` + where,
 		},
 		{
+			"Statement,Ann Lee,EUR\n\nDate,Payee,Amount\n2026-01-02,Bob,3\n2026-01-03,Dan,4\n",
+			`the table could begin in line 1 or in line 3; remove the lines above it, or set HeaderLine` + where,
+		},
+		{
+			"Members,2026\n\nName,City\nAda,Ulm\nBob,Bonn\n",
+			`the table could begin in line 1 or in line 3; remove the lines above it, or set HeaderLine` + where,
+		},
+		{
+			"Account,Name,Currency\n123,Ann,EUR\n\nDate,Payee,Amount\n2026-01-02,Bob,3\n2026-01-03,Dan,4\n",
+			`line 4 begins a second table, below that of line 1; keep one table in a file, or set HeaderLine to one of the two` + where,
+		},
+		{
 			"Details,,,Values\nname,city,day,price\nJosé,Ulm,2026-01-02,2\n",
 			`line 1: "Details,,,Values" lacks column names, but line 2 has them; remove one of the two lines, or set HeaderLine=2` + where,
 		},

@@ -31,7 +31,7 @@ func (c *Context) DecodeText(data []byte) (string, error) { return decodeText(da
 func DecodeText(data []byte) (string, error) { return decodeText(data, nil) }
 
 func decodeText(data []byte, unmarked *string) (string, error) {
-	all, err := io.ReadAll(newText(bytes.NewReader(data), bufferSize/4, unmarked))
+	all, err := io.ReadAll(newText(bytes.NewReader(data), bufferSize/4, unmarked, false))
 	if bad, ok := err.(*badRecord); ok {
 		return "", bad.format()
 	}

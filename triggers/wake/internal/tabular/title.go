@@ -31,7 +31,7 @@ func belowTitle(rows []Row, h Hints) (start int, doubt error) {
 			if isList || couldBeRows(above, table, h) {
 				doubt = errTwoBeginnings(above, table, h.NoHeader)
 			}
-		case len(last) == len(table[0].Fields): // the table goes on
+		case len(last) == len(table[0].Fields) && !changesKind(above, table): // the table goes on
 		case isFooter(table, len(last)) && !hasNumbersBelow(table):
 		default:
 			return start, fmt.Errorf("line %d begins a second table, below that of line %d; keep one table in a file, or %s",
@@ -148,6 +148,8 @@ func beginsTable(above, table []Row, noHeader bool) bool {
 		return head.Gap || most == 1 || isTitle(above, table)
 	case !sameWidth:
 		return head.Gap
+	case head.Gap && (changesKind(above, table) || len(above) == 1 && areMarked(above) && !hasNumbersBelow(table)):
+		return true
 	}
 	return areLabels(above) && (changesKind(above, table) || head.Gap && hasColon(last) && !hasColon(head))
 }
