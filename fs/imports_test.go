@@ -218,13 +218,15 @@ var allowed = map[string]string{
 		fs fs/acl fs/bytesize fs/client fs/disk fs/funcapi fs/funcapi/wait fs/node/admin fs/trust fs/wire mount/account
 		mount/httpd mount/s3 mount/s3/accesskey triggers/deploy triggers/examples triggers/install
 		triggers/layout triggers/run/usage triggers/script triggers/wake cmd/wakefs/internal/console/...`,
+	"cmd/wakefs/internal/console/internal/anchor":     "fs",
 	"cmd/wakefs/internal/console/internal/filename":   "",
 	"cmd/wakefs/internal/console/internal/listing":    "",
 	"cmd/wakefs/internal/console/internal/picture":    "",
 	"cmd/wakefs/internal/console/internal/preview":    "triggers/wake",
+	"cmd/wakefs/internal/console/internal/publiclink": "fs fs/client mount/account ./anchor",
 	"cmd/wakefs/internal/console/internal/sessions":   "fs fs/disk",
 	"cmd/wakefs/internal/console/internal/trend":      "fs fs/disk fs/node/admin",
-	"cmd/wakefs/internal/console/internal/uploadlink": "fs fs/client fs/node/admin mount/account ./userfs",
+	"cmd/wakefs/internal/console/internal/uploadlink": "fs fs/client fs/node/admin mount/account ./anchor ./userfs",
 	"cmd/wakefs/internal/console/internal/userfs":     "fs fs/acl fs/client fs/glob triggers/script",
 	"cmd/wakefs/internal/console/internal/wording":    "fs",
 	"cmd/wakefs/internal/console/internal/zipstream":  "",

@@ -17,8 +17,11 @@ const (
 // maxLoggedOut bounds User.LoggedOut. One more logout ends all logins of the user.
 const maxLoggedOut = 16
 
-func (u *User) loginPurpose() string           { return fmt.Sprint("login ", u.LoginEpoch) }
-func (u *User) linkPurpose(path string) string { return fmt.Sprint("link ", u.LinkEpoch, " ", path) }
+func (u *User) loginPurpose() string { return fmt.Sprint("login ", u.LoginEpoch) }
+
+func (u *User) linkPurpose(subject string) string {
+	return fmt.Sprint("link ", u.LinkEpoch, " ", subject)
+}
 
 // NewLogin returns the token of a browser that has logged in.
 func (u *User) NewLogin() Token { return Sign(u.Name, u.Secret, u.loginPurpose(), LoginLife) }
@@ -38,15 +41,22 @@ func (u *User) NewBrowser() Token { return Sign(u.Name, u.Secret, "browser", Bro
 // Knows reports whether a token is from NewBrowser.
 func (u *User) Knows(browser Token) bool { return browser.Valid(u.Secret, "browser") }
 
-// NewLink returns the token of a link with which anybody reads a path as the user.
-func (u *User) NewLink(path string, life time.Duration) Token {
-	return Sign(u.Name, u.Secret, u.linkPurpose(path), life)
+// NewLink returns the token of a link with which anybody reads a file as the user. subject names
+// the file.
+func (u *User) NewLink(subject string, life time.Duration) Token {
+	return Sign(u.Name, u.Secret, u.linkPurpose(subject), life)
 }
 
-// Linked returns the user who has shared a path by a link that still holds, or nil.
-func (d *Directory) Linked(t Token, path string) *User {
+// HasLinked reports whether a token is from NewLink and has not ended, even if the user is
+// suspended.
+func (u *User) HasLinked(t Token, subject string) bool {
+	return t.Valid(u.Secret, u.linkPurpose(subject))
+}
+
+// Linked returns the user who has shared a file by a link that still holds, or nil.
+func (d *Directory) Linked(t Token, subject string) *User {
 	u := d.signer(t)
-	if u == nil || !t.Valid(u.Secret, u.linkPurpose(path)) {
+	if u == nil || !u.HasLinked(t, subject) {
 		return nil
 	}
 	return u

@@ -112,6 +112,7 @@ func ownerDecides(u *bureau) {
 	u.narrowShare()
 	u.moveIntoPrivateFolder()
 	u.colleagueMovesFolderOut()
+	u.linksBelongToTheirFiles()
 	u.desk.open("/login") // any other page would report that the node is gone
 }
 
@@ -169,6 +170,46 @@ func (u *bureau) colleagueMovesFolderOut() {
 	b.click(rowOf("contracts")+" button", "Restore")
 	u.as("ada", "grep signed $A/plan/contracts/a.txt")
 	u.as("bob", "test ! -r $A/plan/contracts/a.txt")
+}
+
+// fetches checks the status that a stranger gets with curl.
+func (u *bureau) fetches(status string, args ...string) {
+	u.t.Helper()
+	args = append([]string{"-qs", "--noproxy", "*", "-o", "/dev/null", "-w", "%{http_code}"}, args...)
+	if out, err := exec.Command("curl", args...).Output(); err != nil || string(out) != status {
+		u.t.Errorf("curl %q: %s, %v; want %s", args, out, err, status)
+	}
+}
+
+func (u *bureau) publish(p string) string {
+	u.desk.open("/files" + p)
+	u.desk.tap("button", "Public link")
+	u.desk.click("#public-link button", "Make a link")
+	return u.desk.copyable()
+}
+
+func (u *bureau) linksBelongToTheirFiles() {
+	b := u.desk
+	u.as("ada", "mkdir $A/scans; echo 1 >$A/scans/a.txt; echo 2 >$A/scans/b.txt")
+	first, second := u.publish("/home/ada/scans/a.txt"), u.publish("/home/ada/scans/b.txt")
+	b.open("/links/home/ada/scans")
+	b.click("#add-link button", "Make a link")
+	upload := b.copyable()
+
+	u.as("ada", "mv $A/scans $A/filed; cd $A/filed; sed -i s/1/3/ a.txt; mv a.txt c.txt; rm b.txt; echo 4 >b.txt")
+	u.fetches("200", first)
+	u.fetches("403", second)
+	u.fetches("201", "-X", "PUT", "-d", "sent", upload+"/d.txt")
+	u.as("ada", "grep sent $A/filed/d.txt; test ! -e $A/scans")
+
+	b.open("/files/home/ada/filed")
+	b.see(rowOf("c.txt"), "public link")
+	b.see(rowOf("b.txt"), "private")
+	b.open("/files/home/ada/filed/c.txt")
+	b.accessible()
+	b.click("#public-links button", "Revoke")
+	b.see("#notice", "Revoked")
+	u.fetches("403", first)
 }
 
 // TestCredentialsFromConsole makes keys and a token in the browser, and then changes their users.

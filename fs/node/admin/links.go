@@ -70,7 +70,8 @@ const (
 	LinkOpen    = "open"
 	LinkFull    = "full"
 	LinkExpired = "expired"
-	LinkPaused  = "paused" // its user is suspended, or has become a viewer
+	LinkPaused  = "paused" // its user is suspended, has become a viewer, or cannot reach its folder
+	LinkEnded   = "ended"  // its folder has been deleted
 )
 
 // UploadLink is the response to "link.add" and "link.remove", or an element of that to "link.list".

@@ -83,8 +83,11 @@ func (t *txn) noteReplacement(old, n, dir *inode, name string) error {
 	}
 
 	oneFile := old.IsRegular() && n.IsRegular() && old.UID == n.UID
-	if t.num == 0 || !t.upgraded() || !oneFile {
+	if !oneFile {
 		return nil
+	}
+	if err := t.passAnchor(old, n); err != nil || t.num == 0 || !t.upgraded() {
+		return err
 	}
 	if old.Nlink == 0 {
 		old.ReplacedAs = name

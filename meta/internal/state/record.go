@@ -31,6 +31,8 @@ type inode struct {
 	savedAt   nameIn   // removed it as a backup file; this was its name before the save
 	youngest  fs.TxNum // the latest birth among the records that it replaced
 
+	anchor *fs.Anchor // that it has lost with its last name in this Tx
+
 	made     bool // created by this Tx
 	dirty    bool // must be written
 	changed  bool // changed by this Tx in a way that clients can see

@@ -288,5 +288,8 @@ func (t *txn) release(dir *inode, name string, n *inode) error {
 		return err
 	}
 	t.bump(n)
-	return nil
+	if n.Nlink > 0 {
+		return nil
+	}
+	return t.takeAnchor(n)
 }

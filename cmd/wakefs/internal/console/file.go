@@ -24,7 +24,8 @@ type fileData struct {
 	Mode   string
 	Target string // of a symbolic link
 	// Writable is set if the user may upload a new version.
-	Writable bool
+	Writable    bool
+	PublicLinks []publicLink // that the user may see
 
 	Kind       preview.Kind
 	Table      *preview.Table
@@ -72,6 +73,9 @@ func (r *request) file(at place) (reply, error) {
 			return nil, err
 		}
 		d.Writable = writable && r.user.Writer()
+		if err := d.addPublicLinks(r); err != nil {
+			return nil, err
+		}
 		d.NoProvenance = d.addProvenance(r)
 	}
 	return &page{template: "file", Title: path.Base(d.Present), Section: "files", Live: !at.Past, Data: d}, nil

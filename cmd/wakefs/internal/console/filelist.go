@@ -72,6 +72,7 @@ type fileRow struct {
 	Thumb               string // its URL, relative as Link is
 	Readable, Removable bool
 	Reach               userfs.Reach // empty in the past
+	Published           bool         // it has a public link that the user may see
 	Outcome             *fileOutcome // the most urgent; nil if there is none
 }
 
@@ -282,6 +283,9 @@ func (l *fileList) finish(r *request) error {
 		l.CanRemove = l.CanRemove || row.Removable
 	}
 	if err := l.addReaches(r); err != nil {
+		return err
+	}
+	if err := l.addPublicLinks(r); err != nil {
 		return err
 	}
 	return l.addPictures(r)

@@ -11,6 +11,7 @@ var fileRoutes = []route{
 	{"GET /size/{path...}", reader, sizePage},
 	{"GET /attention/{path...}", reader, folderAttention},
 	{"POST /share/{path...}", reader, share},
+	{"POST /unshare/{path...}", reader, revokePublicLink},
 	{"POST /upload/{path...}", writer, uploadForm},
 	{"POST /put/{path...}", writer, put},
 	{"POST /put-folder/{path...}", writer, putFolder},

@@ -5,6 +5,7 @@ var fileUses = map[string]use{
 	"GET /download/{path...}":    {readOnlyKey, "/download/home/in/good", "", 200},
 	"GET /image/{path...}":       {readOnlyKey, "/image/home/in/good", "", 303},
 	"POST /share/{path...}":      {readOnlyKey, "/share/home/in/good", "for=1h", 200},
+	"POST /unshare/{path...}":    {readOnlyKey, "/unshare/home/in/good", "name=unknown", 404},
 	"POST /upload/{path...}":     {narrowKey, "/upload/home", "", 400},
 	"POST /put/{path...}":        {narrowKey, "/put/home/put?replace=yes", "text", 204},
 	"POST /mkdir/{path...}":      {narrowKey, "/mkdir/home", "name=new", 303},

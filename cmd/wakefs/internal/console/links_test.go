@@ -176,10 +176,12 @@ func TestUploadLinkRevealsAndReplacesNothing(t *testing.T) {
 
 	pages := h.get(h.link).want(t, 200, "Send files").text + h.get(h.link+"/free").want(t, 404, "").text
 	w.rename("HIDDEN", "moved")
-	pages += h.upload("f", "new").want(t, 403, "folder").text
 	w.symlink("/", "HIDDEN", "/outside")
+	pages += h.upload("f", "new").want(t, 201, "").text
+	w.holds("/outside", "f", "old")
+	w.chmod("/moved", 0o500)
 	pages += h.upload("f", "new").want(t, 403, "folder").text
-	if strings.Contains(pages, "HIDDEN") || strings.Contains(pages, "ada") {
+	if strings.Contains(pages, "HIDDEN") || strings.Contains(pages, "moved") || strings.Contains(pages, "ada") {
 		t.Errorf("the holder learns a name:\n%s", pages)
 	}
 	h.link = h.link[:len(h.link)-1]

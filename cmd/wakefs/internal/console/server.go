@@ -134,6 +134,7 @@ func (s *Server) Run(ctx context.Context) {
 	defer background.Wait()
 	background.Go(func() { s.samples.run(ctx, &s.o) })
 	background.Go(func() { s.sweepDeliveries(ctx) })
+	background.Go(func() { s.adoptEarlierLinks(ctx) })
 	for fs.Sleep(ctx, keepAliveEvery) == nil {
 		if err := s.files.KeepAlive(ctx); err != nil && ctx.Err() == nil {
 			s.o.Log.Warn("session keep-alive failed", "err", err)

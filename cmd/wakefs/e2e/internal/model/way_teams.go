@@ -40,6 +40,9 @@ var teamKinds = []kind{
 	{"teams: narrow a share", 2, narrowShare},
 	{"teams: key", 2, addKey},
 	{"teams: folder token", 2, addToken},
+	{"teams: public link", 2, addPublicLink},
+	{"teams: upload link", 1, addUploadLink},
+	{"teams: move what has a link", 2, moveLinked},
 	{"teams: role", 2, changeRole},
 	{"teams: move", 4, moveForTeam},
 	{"teams: move across a quota", 2, moveAcrossTeamQuota},
@@ -100,7 +103,7 @@ func teamStep(text string, paths []string, do func(*world) error) []step {
 			return err
 		}
 		w.succeed()
-		for _, judge := range []func() error{w.judgeIntent, w.judgeRows, w.judgeCredentials} {
+		for _, judge := range []func() error{w.judgeIntent, w.judgeRows, w.judgeCredentials, w.judgeLinks} {
 			if err := judge(); err != nil {
 				return err
 			}

@@ -38,6 +38,7 @@ type world struct {
 	office      *office
 	intent      intent
 	credentials []credential
+	links       []*teamLink
 	deletion    *deletion // the last one, until it is restored
 	inSnapshot  intent    // of the tree for which the snapshot was taken
 }

@@ -77,7 +77,7 @@ func (l *Link) tryDeliver(ctx context.Context, delivery string, want int) ([]Del
 		return nil, l.s.conflictIfStale(ctx, st, ErrIncomplete)
 	}
 
-	d := &userfs.Delivery{Folder: l.Folder, Xattr: Xattr, Value: l.ID}
+	d := &userfs.Delivery{Folder: now.dir, Xattr: Xattr, Value: l.ID}
 	if d.Files, err = l.s.parcelsOf(ctx, st); err != nil {
 		return nil, err
 	}

@@ -53,22 +53,22 @@ func (s *Store) readAll(ctx context.Context) (l listing, err error) {
 }
 
 // change stores the list that edit returns, and drops the links that it lacks. edit gets the links
-// that have not ended with their users, and is called again after a conflict.
-func (s *Store) change(ctx context.Context, edit func([]*record) ([]*record, error)) error {
+// that have not ended with their users, may add to the Tx, and is called again after a conflict.
+func (s *Store) change(ctx context.Context, edit func(*fs.Tx, []*record) ([]*record, error)) error {
 	for {
 		l, err := s.readAll(ctx)
 		if err != nil {
 			return err
 		}
-		kept, err := edit(slices.DeleteFunc(slices.Clone(l.records), func(r *record) bool {
+		tx := new(fs.Tx)
+		kept, err := edit(tx, slices.DeleteFunc(slices.Clone(l.records), func(r *record) bool {
 			return r.hasEnded(r.userIn(l.users))
 		}))
 		if err != nil {
 			return err
 		}
 
-		tx, err := l.replacement(kept)
-		if err != nil {
+		if err := l.replace(tx, kept); err != nil {
 			return err
 		}
 		if _, err := s.cfg.Files.Meta().Propose(ctx, tx, fs.Committed); fs.KindOf(err) != fs.KindConflict {
@@ -77,9 +77,8 @@ func (s *Store) change(ctx context.Context, edit func([]*record) ([]*record, err
 	}
 }
 
-// replacement returns the Tx that leaves exactly the links in kept.
-func (l *listing) replacement(kept []*record) (*fs.Tx, error) {
-	tx := new(fs.Tx)
+// replace adds to a Tx what leaves exactly the links in kept.
+func (l *listing) replace(tx *fs.Tx, kept []*record) error {
 	for _, r := range l.records {
 		if !slices.Contains(kept, r) {
 			tx.Ops = append(tx.Ops, r.drop())
@@ -94,12 +93,12 @@ func (l *listing) replacement(kept []*record) (*fs.Tx, error) {
 		}
 		put, err := r.put()
 		if err != nil {
-			return nil, err
+			return err
 		}
 		tx.Ops = append(tx.Ops, put)
 	}
 	tx.Ops = append(tx.Ops, &fs.PutNote{Name: listNote, Old: l.stored, Value: []byte(strings.Join(ids, " "))})
-	return tx, nil
+	return nil
 }
 
 // List returns the links, oldest first.
@@ -112,9 +111,15 @@ func (s *Store) List(ctx context.Context) (list []admin.UploadLink, err error) {
 	}
 
 	for _, r := range l.records {
-		if u := r.userIn(l.users); !r.hasEnded(u) {
-			list = append(list, r.describe(u))
+		u := r.userIn(l.users)
+		if r.hasEnded(u) {
+			continue
 		}
+		link, _, err := s.locate(ctx, r, u)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, link)
 	}
 	return list, nil
 }
@@ -124,12 +129,18 @@ func (s *Store) Remove(ctx context.Context, id string) (removed admin.UploadLink
 	ctx, cancel := withTimeout(ctx)
 	defer cancel()
 
-	err = s.change(ctx, func(all []*record) ([]*record, error) {
+	err = s.change(ctx, func(_ *fs.Tx, all []*record) ([]*record, error) {
 		i := slices.IndexFunc(all, func(r *record) bool { return r.ID == id })
 		if i < 0 {
 			return nil, fs.Errorf("", fs.KindNotFound, "", "there is no upload link %q; see the list of links", id)
 		}
 		removed = all[i].describe(nil)
+		_, p, err := s.findFolder(ctx, all[i])
+		if err == nil {
+			removed.Folder = p
+		} else if fs.KindOf(err) != fs.KindNotFound {
+			return nil, err
+		}
 		return slices.Delete(all, i, i+1), nil
 	})
 	return removed, err
@@ -153,10 +164,17 @@ func (s *Store) Add(ctx context.Context, q admin.LinkRequest) (admin.UploadLink,
 		return admin.UploadLink{}, err
 	}
 
-	err = s.change(ctx, func(all []*record) ([]*record, error) {
+	err = s.change(ctx, func(tx *fs.Tx, all []*record) ([]*record, error) {
 		r.ID = strings.ToLower(rand.Text()[:idLength]) // one that is taken conflicts
 		all, err := makeRoom(all, r.UID)
-		return append(all, r), err
+		if err != nil {
+			return nil, err
+		}
+		dir, err := s.folder(ctx, r.Folder, u, false)
+		if err != nil {
+			return nil, err
+		}
+		return append(all, r), s.anchorFolder(ctx, tx, r, &dir)
 	})
 	if err != nil {
 		return admin.UploadLink{}, err

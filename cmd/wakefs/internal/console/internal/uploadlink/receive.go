@@ -21,7 +21,7 @@ import (
 
 // The errors that a link's holder may learn.
 var (
-	ErrOver     = errors.New("this link has expired or was revoked, or is paused; ask its sender")
+	ErrOver     = errors.New("this link has expired or was revoked, is paused, or has lost its folder; ask its sender")
 	ErrFiles    = errors.New("this link takes no more files; ask its sender for another")
 	ErrBytes    = errors.New("this file is larger than what the link still takes; ask its sender for another link")
 	ErrBusy     = errors.New("too many uploads through this link are under way; send fewer at a time")
@@ -41,6 +41,7 @@ type Link struct {
 	s      *Store
 	token  string
 	record *record
+	dir    fs.Ino // the folder
 	files  *userfs.FS
 }
 
@@ -66,8 +67,15 @@ func (s *Store) Open(ctx context.Context, token string) (*Link, error) {
 			return nil, err
 		}
 	}
-	l := &Link{UploadLink: r.describe(u), s: s, token: token, record: r, files: s.filesOf(r, u)}
-	if r.hasEnded(u) || l.State == admin.LinkExpired || l.State == admin.LinkPaused {
+	if r.hasEnded(u) {
+		return nil, ErrOver
+	}
+
+	l := &Link{s: s, token: token, record: r, files: s.filesOf(r, u)}
+	if l.UploadLink, l.dir, err = s.locate(ctx, r, u); err != nil {
+		return nil, err
+	}
+	if l.State != admin.LinkOpen && l.State != admin.LinkFull {
 		return nil, ErrOver
 	}
 	return l, nil
@@ -128,7 +136,7 @@ func (l *Link) admit(f *File, size int64, earlier string) error {
 
 func (l *Link) deposit(f *File) *userfs.Deposit {
 	return &userfs.Deposit{
-		Upload: f.Upload, Folder: l.Folder, Names: f.Names, Sender: "link " + l.ID, Xattr: Xattr, Value: l.ID,
+		Upload: f.Upload, Folder: l.dir, Names: f.Names, Sender: "link " + l.ID, Xattr: Xattr, Value: l.ID,
 	}
 }
 

@@ -8,6 +8,8 @@
 // The files of a delivery are staged one by one (staging.go), and then appear in one Tx
 // (delivery.go). Each of those Txs changes the link's note too.
 //
+// A link follows its folder, and ends when that is deleted (folder.go).
+//
 // A link is stored with a digest of its user's secret. It ends without a change of its note when
 // she is removed or revokes all her links, and the next change of the list drops it.
 package uploadlink
@@ -58,6 +60,9 @@ func New(cfg Config) *Store { return &Store{cfg: cfg, traffic: map[string]*traff
 // A record is a link as it is stored. Its State and URL are empty.
 type record struct {
 	admin.UploadLink
+	// Anchor is that of the folder. Release 0.10.0 and earlier store none; see adopt.
+	Anchor fs.AnchorID `json:"anchor,omitempty"`
+
 	Secret  string `json:"secret"`            // its digest
 	Account string `json:"account,omitempty"` // from accountDigest; empty if the link has no User
 	GID     uint32 `json:"gid"`               // for a link without a User

@@ -13,7 +13,7 @@ import (
 // A Delivery is deposits that appear at once. It adds to no folder that exists below Folder: one
 // whose name is taken gets a number. The files that are in Folder itself share one number.
 type Delivery struct {
-	Folder       string
+	Folder       fs.Ino
 	Files        []Parcel
 	Xattr, Value string // as in a Deposit
 }
@@ -54,7 +54,7 @@ func (o *op) deliver(d *Delivery) (paths []string, err error) {
 		return nil, err
 	}
 
-	top := &place{base.dir.Ino, d.Folder, map[string]bool{}}
+	top := &place{base.dir.Ino, base.path, map[string]bool{}}
 	places := map[string]*place{"": top} // by the sender's path
 	var loose []string
 	for _, f := range d.Files {
@@ -75,7 +75,7 @@ func (o *op) deliver(d *Delivery) (paths []string, err error) {
 
 	number, err := o.freeNumber(top.ino, loose...)
 	if err != nil {
-		return nil, at(d.Folder, err)
+		return nil, at(base.path, err)
 	}
 	for i := range d.Files {
 		f, last := &d.Files[i], len(d.Files[i].Names)-1
@@ -86,7 +86,7 @@ func (o *op) deliver(d *Delivery) (paths []string, err error) {
 
 		p, err := o.deliverFile(d, f, places[strings.Join(f.Names[:last], "/")], name)
 		if err != nil {
-			return nil, at(d.Folder, err)
+			return nil, at(base.path, err)
 		}
 		paths = append(paths, p)
 	}

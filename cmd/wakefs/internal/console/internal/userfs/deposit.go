@@ -15,7 +15,7 @@ import (
 // the outcome, so a name that cannot be used, for whatever reason, gives way to a numbered one.
 type Deposit struct {
 	Upload
-	Folder string   // must exist
+	Folder fs.Ino   // it may be renamed while the body arrives
 	Names  []string // of the folders below it, and of the file
 	Sender string   // see client.Upload
 	// Xattr and Value are an extended attribute that the file has when it arrives.
@@ -32,7 +32,13 @@ var ErrScripts = fs.Errorf("", fs.KindInvalid, "",
 
 // CheckDepositFolder returns an error unless the user may add files to a folder.
 func (u *FS) CheckDepositFolder(ctx context.Context, folder string) error {
-	_, err := u.planDeposit(ctx, &Deposit{Folder: folder, Names: []string{"file"}})
+	if err := u.writable(folder, true); err != nil {
+		return err
+	}
+	dir, err := u.Stat(ctx, folder)
+	if err == nil {
+		_, err = u.planDeposit(ctx, &Deposit{Folder: dir.Ino, Names: []string{"file"}})
+	}
 	return err
 }
 
@@ -40,7 +46,7 @@ func (u *FS) CheckDepositFolder(ctx context.Context, folder string) error {
 func (u *FS) CheckDeposit(ctx context.Context, d *Deposit) error {
 	room, err := u.planDeposit(ctx, d)
 	if err == nil && d.Size > max(room, 0) {
-		return at(d.Folder, fs.KindQuota)
+		return fs.KindQuota
 	}
 	return err
 }
@@ -124,22 +130,29 @@ func (o *op) commitUnchecked(ops ...fs.Op) error {
 
 // A depositBase is the folder below which a stranger adds files.
 type depositBase struct {
+	path    string
 	dir     fs.Attr
 	way     []fs.Ino // the folders from the root to the files
 	scripts fs.Ino   // from scriptFolder, before any change
 }
 
-func (o *op) depositBase(folder string) (b depositBase, err error) {
-	if err := o.writable(folder, true); err != nil {
+func (o *op) depositBase(folder fs.Ino) (b depositBase, err error) {
+	if b.path, err = o.Files.Meta().Path(o.ctx, folder); err != nil {
+		return b, err
+	}
+	if err := o.writable(b.path, true); err != nil {
 		return b, err
 	}
 	if b.scripts, err = scriptFolder(o.ctx, o.Files); err != nil {
 		return b, err
 	}
 
-	b.dir, err = o.follow(folder, func(a fs.Attr) { b.way = append(b.way, a.Ino) })
-	if err == nil && !b.dir.IsDir() {
-		return b, at(folder, fs.KindNotDir)
+	b.dir, err = o.follow(b.path, func(a fs.Attr) { b.way = append(b.way, a.Ino) })
+	switch {
+	case IsMissing(err) || err == nil && b.dir.Ino != folder: // it has just been moved
+		return b, fs.KindConflict
+	case err == nil && !b.dir.IsDir():
+		return b, at(b.path, fs.KindNotDir)
 	}
 	return b, err
 }
@@ -164,7 +177,7 @@ func (o *op) deposit(d *Deposit, data *fs.Commit) (string, error) {
 		return "", err
 	}
 
-	dir, p, last := base.dir, d.Folder, len(d.Names)-1
+	dir, p, last := base.dir, base.path, len(d.Names)-1
 	for _, wanted := range d.Names[:last] {
 		var name string
 		if name, dir, err = o.depositFolder(dir.Ino, wanted, base.scripts); err != nil {
