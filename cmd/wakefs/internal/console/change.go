@@ -22,6 +22,7 @@ type change struct {
 	NameProblem error
 	Problem     error // of no single field
 
+	Seen sight  // of the files whose parameters the form has; empty unless the Action is Set
 	Back string // where Cancel leads
 	form *page  // shows the Inputs
 
@@ -121,6 +122,9 @@ func (c *change) Command() string {
 	for _, name := range c.Reset {
 		args = append(args, "--reset", name)
 	}
+	if c.Force {
+		args = append(args, "--force")
+	}
 	return admin.CommandLine(args...)
 }
 
@@ -132,7 +136,7 @@ func (r *request) newChange(action funcapi.Action, name string, params []funcapi
 }
 
 // changeValues shows and takes the form of a function's parameters. It reads the saved files, since
-// a function that lacks a value has no live version.
+// a function that lacks a value has no live version. After a rollback it starts from the live one.
 func changeValues(r *request) (reply, error) {
 	f, err := r.function("")
 	if err != nil {
@@ -146,9 +150,9 @@ func changeValues(r *request) (reply, error) {
 	if err != nil {
 		return nil, invalid("%s", r.user.Explain(err))
 	}
-	if f.Version != "" && f.Refused == "" && !maps.Equal(files, f.Files) {
-		return nil, refusal{http.StatusConflict, errors.New("the function was rolled back, and its files still hold the " +
-			"version that you left, which new values would make live again; save or upgrade it first")}
+	rolledBack := isRolledBack(&f, files)
+	if rolledBack {
+		files = f.Files
 	}
 	values, _ := script.Values(f.Name, files) // the review says what is wrong with the file
 	params, err := withValues(f.Name, files, values)
@@ -156,6 +160,11 @@ func changeValues(r *request) (reply, error) {
 		return nil, invalid("correct the script first: %v", err)
 	}
 	c := r.newChange(funcapi.Set, f.Name, params)
+	c.Force = rolledBack
+	c.Seen = sightOf(files)
+	if err := r.expect("the function "+f.Name, c.Seen); err != nil {
+		return nil, err
+	}
 	if r.Method != http.MethodPost {
 		return c.form, nil
 	}

@@ -98,8 +98,8 @@ func changingValues(w *world, v *visitor) {
 
 	review = v.post(at, "value.Size=32")
 	v.post("/functions/small/rollback?version="+first, "").want(t, 303, "")
-	v.get(at).want(t, 409, "rolled back")
-	v.post(at, review.agreed()).want(t, 409, "rolled back")
+	v.get(at).want(t, 200, "starts from the live version")
+	v.post(at, review.agreed()).want(t, 409, "since your review")
 	if w.show("small").Version != first {
 		t.Error("new values have ended the rollback")
 	}

@@ -14,6 +14,9 @@ func remove(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.expectFiles(s); err != nil {
+		return nil, err
+	}
 	forecast, err := r.user.files.Measure(r.Context(), s.paths)
 	if err != nil {
 		return nil, err

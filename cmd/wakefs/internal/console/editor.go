@@ -32,13 +32,15 @@ type base struct {
 	Ino     fs.Ino // 0 for a new function
 	Version fs.Version
 	Owner   uint32 // of the function
+	Live    string // the version that a rollback has made live, or ""
 }
 
 func (b base) String() string {
-	return fmt.Sprintf("%d-%d-%d", uint64(b.Ino), uint64(b.Version), b.Owner)
+	return strings.TrimSpace(fmt.Sprintf("%d-%d-%d %s", uint64(b.Ino), uint64(b.Version), b.Owner, b.Live))
 }
 
 func parseBase(s string) (b base) {
+	s, b.Live, _ = strings.Cut(s, " ")
 	if _, err := fmt.Sscanf(s, "%d-%d-%d", &b.Ino, &b.Version, &b.Owner); err != nil {
 		return base{Ino: fs.RootIno, Owner: math.MaxUint32} // it matches no script
 	}
@@ -66,7 +68,11 @@ type draft struct {
 	saved *savedFunction
 	file  string            // Path in saved
 	files map[string]string // as check has found them
+	live  map[string]string // the files that it starts from after a rollback, or nil
 }
+
+// RolledBack reports whether the draft starts from the live version, and not from the saved files.
+func (d *draft) RolledBack() bool { return d.live != nil }
 
 // A draftError is a reason why a script would be refused.
 type draftError struct {
@@ -136,12 +142,16 @@ func (r *request) openDraft() (*draft, error) {
 	if d.saved, err = r.openFunction(&f); err != nil {
 		return nil, err
 	}
+	files, unread := d.saved.read()
+	if unread == nil && isRolledBack(&f, files) {
+		d.live = f.Files
+		d.Base.Live = f.Version
+	}
 	if err := d.open(r, r.field("file")); err != nil {
 		return nil, err
 	}
-	files, err := d.saved.read()
-	if err != nil && err != d.saved.Err { // an edit may correct that one
-		return nil, err
+	if unread != nil && unread != d.saved.Err { // an edit may correct that one
+		return nil, unread
 	}
 	d.Stale = f.Version != "" && !maps.Equal(files, f.Files)
 	if inputs := inputsOf(f.On); len(inputs) > 0 && path.IsAbs(inputs[0]) {
@@ -167,16 +177,20 @@ func (d *draft) open(r *request, name string) (err error) {
 	if name != "" {
 		d.file = path.Join(dir, name)
 	}
-	if !slices.Contains(s.Paths, d.file) {
+	paths := slices.DeleteFunc(slices.Clone(s.Paths), func(p string) bool {
+		_, isLive := d.live[s.Key(p)]
+		return d.RolledBack() && !isLive
+	})
+	if !slices.Contains(paths, d.file) {
 		return missing("the function has no such file")
 	}
 	var names []string
-	for _, p := range s.Paths {
+	for _, p := range paths {
 		if p == s.BuildPath() {
 			continue
 		}
 		p = strings.TrimPrefix(p, dir+"/")
-		if len(s.Paths) > 1 && !strings.HasPrefix(p, "vendor/") {
+		if len(paths) > 1 && !strings.HasPrefix(p, "vendor/") {
 			names = append(names, p)
 		}
 	}
@@ -187,7 +201,11 @@ func (d *draft) open(r *request, name string) (err error) {
 	if err := s.checkOwner(d.file); err != nil {
 		return err
 	}
-	d.Path, d.Base = s.path(d.file), base{s.attrs[d.file].Ino, s.attrs[d.file].DataVersion, s.owner.UID}
+	if d.RolledBack() {
+		d.Text = d.live[s.Key(d.file)]
+	}
+	d.Path = s.path(d.file)
+	d.Base = base{s.attrs[d.file].Ino, s.attrs[d.file].DataVersion, s.owner.UID, d.Base.Live}
 	if string(funcapi.AppendPrintable(nil, []byte(d.Text))) != d.Text {
 		return invalid("%s has control characters, which the editor would change; edit it on a mount", d.Path)
 	}
@@ -228,7 +246,7 @@ func submitDraft(r *request) (reply, error) {
 	if d.Problem != nil || len(d.Errors) > 0 || r.field("do") != "save" {
 		return d.page(), nil
 	}
-	d.Problem = d.save(r)
+	d.Problem = d.save(r, now)
 	if errors.Is(d.Problem, userfs.ErrChanged) {
 		d.Problem, d.Conflict, d.Base = nil, true, now
 	}
@@ -248,11 +266,7 @@ func (d *draft) check(r *request, call bool) (err error) {
 			return err
 		}
 	}
-	d.saved.drafts[d.file] = d.Text
-	if err := d.saved.find(); err != nil {
-		return err
-	}
-	if d.files, err = d.saved.read(); err != nil {
+	if d.files, err = d.edited(); err != nil {
 		return err
 	}
 	turn := r.s.turn(r.user.session.Key, call)
@@ -273,18 +287,60 @@ func (d *draft) check(r *request, call bool) (err error) {
 	return err
 }
 
+// edited returns the function's files with the text of the draft.
+func (d *draft) edited() (map[string]string, error) {
+	if d.RolledBack() {
+		files := maps.Clone(d.live)
+		files[d.saved.Key(d.file)] = d.Text
+		return files, nil
+	}
+	d.saved.drafts[d.file] = d.Text
+	if err := d.saved.find(); err != nil {
+		return nil, err
+	}
+	return d.saved.read()
+}
+
 // turn returns the semaphore of a key's trials, or of its checks.
 func (s *Server) turn(key string, trials bool) chan struct{} {
 	turn, _ := s.turns.LoadOrStore(fmt.Sprint(key, trials), make(chan struct{}, 1))
 	return turn.(chan struct{})
 }
 
-func (d *draft) save(r *request) error {
+// save returns userfs.ErrChanged unless the draft's base is the present one.
+func (d *draft) save(r *request, now base) error {
+	if d.Base != now {
+		return userfs.ErrChanged
+	}
+	if d.RolledBack() {
+		if err := d.saveLiveFiles(r); err != nil {
+			return err
+		}
+	}
+
 	text := strings.NewReader(d.Text)
 	if d.Base.Ino == 0 {
 		return r.user.files.Put(r.Context(), d.Path, userfs.Upload{Body: text, Size: text.Size()}, false)
 	}
 	return r.user.files.Rewrite(r.Context(), d.Path, d.Base.Ino, d.Base.Version, text, text.Size())
+}
+
+// saveLiveFiles replaces the saved files with those of the live version, so that a save brings back
+// nothing of the version that a rollback has left. It updates the base.
+func (d *draft) saveLiveFiles(r *request) error {
+	c := change{InstallRequest: funcapi.InstallRequest{Action: funcapi.Set, Name: d.Name, Force: true}}
+	if err := c.send(r); err != nil {
+		return err
+	}
+	a, text, err := r.user.files.Head(r.Context(), d.Path, script.MaxSource)
+	if err != nil {
+		return err
+	}
+	if string(text) != d.live[d.saved.Key(d.file)] {
+		return userfs.ErrChanged
+	}
+	d.Base = base{Ino: a.Ino, Version: a.DataVersion, Owner: d.Base.Owner}
+	return nil
 }
 
 // deployed waits until a function's saved files are live or refused, and leads to the function.

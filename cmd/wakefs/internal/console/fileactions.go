@@ -33,6 +33,9 @@ func rename(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.expectFiles(s); err != nil {
+		return nil, err
+	}
 	if len(s.paths) > 1 {
 		return nil, invalid("select only one file or folder to rename it")
 	}

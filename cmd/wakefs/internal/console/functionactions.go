@@ -72,6 +72,11 @@ func drop(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !waiting && !r.Form.Has("id") { // a queue that runs never stands still
+		if err := r.expect("the list of dead letters", sightOf(f.Dead, ids)); err != nil {
+			return nil, err
+		}
+	}
 	if r.confirmed() {
 		n, err := call(r, admin.Requeue, admin.RequeueRequest{Trigger: f.Name, IDs: ids, Drop: true, Waiting: waiting})
 		return done(functionURL(f.Name), "Discarded "+count(n, noun)+".", command), err
@@ -180,6 +185,9 @@ func runOver(r *request) (reply, error) {
 func removeFunction(r *request) (reply, error) {
 	f, err := r.function("")
 	if err != nil {
+		return nil, err
+	}
+	if err := r.expect("the function "+f.Name, sightOf(f.Version, f.Owner)); err != nil {
 		return nil, err
 	}
 	command := admin.CommandLine("function", "remove", f.Name)

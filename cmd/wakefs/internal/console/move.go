@@ -37,6 +37,9 @@ func move(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.expectFiles(s); err != nil {
+		return nil, err
+	}
 	if !r.Form.Has("to") {
 		return r.pickFolder(s)
 	}
@@ -160,7 +163,7 @@ func (r *request) pickFolder(s selection) (_ reply, err error) {
 	}
 	d := &folderPicker{place: placeOf(p, dir.attr), Fields: url.Values{}}
 	d.Action, d.Back = "/move"+escapePath(r.filePath()), r.backTo(r.filePath())
-	for _, name := range []string{"item", "whole", "selection"} {
+	for _, name := range []string{"item", "whole", "selection", seenField} {
 		d.Fields[name] = r.Form[name]
 	}
 	switch {

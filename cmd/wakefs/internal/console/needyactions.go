@@ -2,6 +2,7 @@ package console
 
 import (
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -78,10 +79,14 @@ func dismissNeedy(r *request) (reply, error) {
 		return nil, err
 	}
 	list, err := r.outcomes(path.Dir(file), path.Base(file))
-	if err == nil && len(list) == 0 {
-		err = missing("you may not read this file, or no function has a state for it")
-	}
 	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(list, func(o fileOutcome) bool { return o.Function == f.Name })
+	if i < 0 {
+		return nil, missing("you may not read this file, or the function has no state for it")
+	}
+	if err := r.expect(quotedName(file), list[i].Seen()); err != nil {
 		return nil, err
 	}
 

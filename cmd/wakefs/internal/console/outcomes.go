@@ -122,6 +122,9 @@ func wordsFor(o *admin.Outcome, own bool) outcomeWords {
 // Why returns the one line that says most about the state. It may be empty.
 func (o *fileOutcome) Why() string { return cmp.Or(sentence(o.Reason), o.Note, o.Error, o.Advice) }
 
+// Seen returns the sight of one verdict on one version of the file.
+func (o fileOutcome) Seen() sight { return sightOf(o.Function, o.State, o.Call, o.Reason) }
+
 // Tone returns the class of the label.
 func (o *fileOutcome) Tone() string {
 	switch {

@@ -22,6 +22,7 @@ type permissionsData struct {
 	Attr          fs.Attr
 	MayChange     bool // the mode, the owner and the group
 	MayShare      bool
+	Seen          sight
 	Sticky        bool
 	Classes       []class
 	Grants        part[grant]
@@ -54,13 +55,28 @@ type grant struct {
 
 func permissionsURL(p string) string { return "/permissions" + escapePath(p) }
 
+// sightOfRights leaves out the shares, which the forms of the mode and the owner keep.
+func sightOfRights(a *fs.Attr, list acl.List) sight {
+	classes := slices.DeleteFunc(slices.Clone(list.Effective()), func(e acl.Entry) bool { return e.Named() || e.Tag == acl.Mask })
+	return sightOf(a.UID, a.GID, a.Mode&fs.ModeSticky, classes)
+}
+
+// expectRights is expect for the owner and the permissions of a path.
+func (r *request) expectRights(p string) (fs.Attr, error) {
+	a, list, err := r.user.files.Permissions(r.Context(), p)
+	if err != nil {
+		return a, err
+	}
+	return a, r.expect("the owner or a permission of "+quotedName(p), sightOfRights(&a, list))
+}
+
 func permissionsPage(r *request) (reply, error) {
 	p, u := r.filePath(), r.user
 	a, list, err := u.files.Permissions(r.Context(), p)
 	if err != nil {
 		return nil, err
 	}
-	d := &permissionsData{Path: p, Attr: a, Sticky: a.Mode&fs.ModeSticky != 0}
+	d := &permissionsData{Path: p, Attr: a, Seen: sightOfRights(&a, list), Sticky: a.Mode&fs.ModeSticky != 0}
 	changeable := p != "/" && !userfs.InPast(p) && (a.IsDir() || a.IsRegular())
 	d.MayChange = changeable && u.Writer() && u.files.Controls(&a)
 	if changeable && u.Writer() {
@@ -172,6 +188,9 @@ func may(perm uint16) string {
 
 func setPermissions(r *request) (reply, error) {
 	p, mode := r.filePath(), uint32(0)
+	if _, err := r.expectRights(p); err != nil {
+		return nil, err
+	}
 	for _, text := range r.PostForm["bits"] {
 		bits, err := strconv.ParseUint(text, 8, 9)
 		if err != nil {
@@ -191,7 +210,7 @@ func setPermissions(r *request) (reply, error) {
 
 func chown(r *request) (reply, error) {
 	p, below := r.filePath(), r.field("below") != ""
-	a, err := r.user.files.Stat(r.Context(), p)
+	a, err := r.expectRights(p)
 	if err != nil {
 		return nil, err
 	}

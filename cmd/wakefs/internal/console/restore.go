@@ -104,6 +104,9 @@ func restoreAs(r *request) (reply, error) {
 	}
 	present, err := r.user.files.Stat(r.Context(), to)
 	exists := err == nil
+	if err := r.expect(quotedName(to), sightOfFiles(present)); err != nil {
+		return nil, err
+	}
 	if exists {
 		command = r.shell("cp", from, to)
 	}

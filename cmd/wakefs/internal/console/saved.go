@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	iofs "io/fs"
+	"maps"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"testing/fstest"
 
@@ -56,6 +58,16 @@ func (r *request) openFunction(f *admin.FunctionDetail) (*savedFunction, error) 
 		return nil, forbidden("the script belongs to another user now")
 	}
 	return s, s.find()
+}
+
+// isRolledBack reports whether a function's saved files are those of a version that a rollback has
+// left. Files that are not deployed yet, or were refused, are not.
+func isRolledBack(f *admin.FunctionDetail, saved map[string]string) bool {
+	if f.Version == "" || f.Refused != "" || maps.Equal(saved, f.Files) {
+		return false
+	}
+	spec, err := script.Parse(f.Name, saved)
+	return err == nil && slices.ContainsFunc(f.Versions, func(v admin.Version) bool { return v.Version == spec.Version })
 }
 
 // find lists the function's files. A draft can change which they are.

@@ -28,6 +28,10 @@ func share(r *request) (reply, error) {
 		return nil, invalid("say for how long the link is to work, such as 24h, and at most a week")
 	}
 
+	if err := r.expectFiles(selection{paths: []string{p}}); err != nil {
+		return nil, err
+	}
+
 	var key string
 	err = r.editPublicLinks(p, func(f publiclink.File, links *publiclink.Links) error {
 		token, err := r.signLink(p, links.Subject(), life)

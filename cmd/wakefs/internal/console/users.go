@@ -16,6 +16,15 @@ type userRow struct {
 	Quota *admin.Quota
 }
 
+// Seen returns the sight of what an administrator can change.
+func (u userRow) Seen() sight {
+	var limit int64
+	if u.Quota != nil {
+		limit = u.Quota.MaxBytes
+	}
+	return sightOf(u.UID, u.Created.UnixNano(), u.Role, strings.Join(u.Groups, ","), u.Home, u.Suspended, limit)
+}
+
 func (r *request) userRows() (rows []userRow, err error) {
 	list, err := call(r, admin.ListUsers, admin.None{})
 	if err != nil {
@@ -50,7 +59,7 @@ func usersPage(r *request) (reply, error) {
 	}{paginate(r, "page", rows, accessPage), filter, r.s.proxy.UserHeader != ""}}, err
 }
 
-// namedUser returns the user of the URL.
+// namedUser returns the user of the URL, who must be as the page of a form has shown.
 func (r *request) namedUser() (userRow, error) {
 	rows, err := r.userRows()
 	if err != nil {
@@ -60,7 +69,7 @@ func (r *request) namedUser() (userRow, error) {
 	if i < 0 {
 		return userRow{}, missing("there is no such user")
 	}
-	return rows[i], nil
+	return rows[i], r.expect("the user "+rows[i].Name, rows[i].Seen())
 }
 
 func userPage(r *request) (reply, error) {
@@ -131,6 +140,9 @@ func (r *request) showInvitation(u *admin.User, command string) (reply, error) {
 }
 
 func inviteUser(r *request) (reply, error) {
+	if _, err := r.namedUser(); err != nil {
+		return nil, err
+	}
 	u, err := call(r, admin.InviteUser, admin.UserRequest{Name: r.PathValue("user")})
 	if err != nil {
 		return nil, err
@@ -241,6 +253,9 @@ func suspendUser(r *request) (reply, error) {
 }
 
 func resumeUser(r *request) (reply, error) {
+	if _, err := r.namedUser(); err != nil {
+		return nil, err
+	}
 	u, err := call(r, admin.ResumeUser, admin.UserRequest{Name: r.PathValue("user")})
 	text := "Resumed " + u.Name + "."
 	if len(u.SuspendedKeys) > 0 {
