@@ -157,12 +157,19 @@ type Cred struct {
 	GID    uint32
 	Groups []uint32 // supplementary
 	// Process tells the programs of one session apart, so that history knows their scratch files.
-	// It is a process ID, UnknownProcess, or 0 in a session of one program.
+	// It is a process ID, a job, UnknownProcess, or 0 in a session of one program.
 	Process uint32
 }
 
 // UnknownProcess is the Cred.Process of a program that cannot be told from others.
 const UnknownProcess = 1<<32 - 1
+
+// A server that makes many Txs for one request of a user gives them one Cred.Process from FirstJob
+// on, so that history knows that they belong together. Those numbers are not process IDs.
+const FirstJob, Jobs = 1 << 22, 1 << 22
+
+// IsJob reports whether a Cred.Process is that of a server's job.
+func IsJob(process uint32) bool { return FirstJob <= process && process < FirstJob+Jobs }
 
 // Member reports whether the identity belongs to the group.
 func (c *Cred) Member(gid uint32) bool {

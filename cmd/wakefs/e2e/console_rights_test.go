@@ -113,6 +113,8 @@ func ownerDecides(u *bureau) {
 	u.moveIntoPrivateFolder()
 	u.colleagueMovesFolderOut()
 	u.linksBelongToTheirFiles()
+	u.formActsOnWhatItShowed()
+	u.restoreOverChanges()
 	u.desk.open("/login") // any other page would report that the node is gone
 }
 
@@ -210,6 +212,37 @@ func (u *bureau) linksBelongToTheirFiles() {
 	b.click("#public-links button", "Revoke")
 	b.see("#notice", "Revoked")
 	u.fetches("403", first)
+}
+
+func (u *bureau) formActsOnWhatItShowed() {
+	b := u.desk
+	b.tolerate("status of 409")
+	u.as("ada", "mkdir -m 755 $A/stale")
+	b.open("/permissions/home/ada/stale")
+	u.as("ada", "chmod 700 $A/stale")
+	b.click("#mode button", "Save")
+	b.see(".form-error", "has changed since this page was loaded")
+	u.as("ada", "test $(stat -c %a $A/stale) = 700")
+}
+
+func (u *bureau) restoreOverChanges() {
+	b := u.desk
+	u.as("ada", "mkdir $A/books; echo then >$A/books/changed; echo then >$A/books/same")
+	u.ok("snapshot", "add", "closing")
+	u.as("ada", "echo now >$A/books/changed")
+	b.open("/files/home/ada/books")
+	b.tap("#more", "")
+	b.click("#menu a", "Snapshots")
+	b.click("#snapshots a", "closing")
+	b.tap("#more", "")
+	b.click("button", "Restore this folder")
+	b.click("#confirm", "Replace")
+	b.see("#notice", "Replaced 1 changed file. Kept 1 unchanged file.")
+	u.as("ada", "grep then $A/books/changed")
+
+	u.as("ada", "mv $A/books/changed $A/books/renamed")
+	b.open("/files/home/ada/books/renamed")
+	b.see("#provenance", "Replaced at")
 }
 
 // TestCredentialsFromConsole makes keys and a token in the browser, and then changes their users.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -91,6 +92,12 @@ func (t *txn) noteReplacement(old, n, dir *inode, name string) error {
 	}
 	if old.Nlink == 0 {
 		old.ReplacedAs = name
+	}
+	if t.revised() {
+		n.Replaces = old.Ino
+		if t.isScratch(old) && !t.journal.wanted { // history does not keep it
+			n.Replaces = cmp.Or(old.Replaces, old.Ino)
+		}
 	}
 	continues, err := t.mayContinue(old, n)
 	n.Series = 0

@@ -13,13 +13,18 @@ import (
 // noHold is a number that no hold has: the first Tx with history has the next.
 const noHold fs.TxNum = 1
 
+const processBits = 23 // PID_MAX_LIMIT is 1<<22, and jobs follow
+
+// isJob reports whether an actor is a server's job.
+func isJob(actor uint64) bool { return actor != 0 && fs.IsJob(uint32((actor-1)%(1<<processBits))) }
+
 // actor returns a number for the process that makes the Tx, or 0 if that is not known. A Tx that
-// asks for permission checks comes from a server, which acts for many.
+// asks for permission checks comes from a server, which acts for many, unless it names a job.
 func (t *txn) actor() uint64 {
-	if t.num == 0 || !t.upgraded() || t.tx.Check || t.tx.Cred.Process == fs.UnknownProcess {
+	isForMany := t.tx.Check && !fs.IsJob(t.tx.Cred.Process)
+	if t.num == 0 || !t.upgraded() || isForMany || t.tx.Cred.Process == fs.UnknownProcess {
 		return 0
 	}
-	const processBits = 23 // PID_MAX_LIMIT is 1<<22
 	return uint64(t.tx.Session)<<processBits + uint64(t.tx.Cred.Process) + 1
 }
 

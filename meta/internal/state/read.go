@@ -174,6 +174,14 @@ func GetXattr(r kv.Reader, ino fs.Ino, name string) ([]byte, error) {
 		value, err := deletionXattr(r, ino)
 		return value, wrapErr("getxattr", "", err)
 	}
+	if name == fs.NewestXattr && inTrash(ino) {
+		value, err := newestXattr(r, ino)
+		return value, wrapErr("getxattr", "", err)
+	}
+	if name == fs.EndingXattr && ino.IsPast() {
+		e, err := endingOf(r, ino)
+		return e.Append(nil), wrapErr("getxattr", "", err)
+	}
 	if name == fs.TokenFolderXattr && ino.IsPast() {
 		value, err := tokenFolderXattr(r, ino)
 		return value, wrapErr("getxattr", "", err)

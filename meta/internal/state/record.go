@@ -68,6 +68,10 @@ type inodeHistory struct {
 	// Overwritten is the first version after an arrival that destroyed bytes of the file, or 0. It
 	// needs no history, and release 0.10.0 did not store it. See outcome_lost.go.
 	Overwritten fs.Version
+
+	// Replaces is the file whose name this one has taken last, or 0. Nothing else leads from a renamed
+	// file to its earlier versions. Release 0.10.0 did not store it.
+	Replaces fs.Ino
 }
 
 // progress is how far an undo in several steps has restored a file.
@@ -100,12 +104,15 @@ func (h *inodeHistory) append(b []byte) []byte {
 		b = append(b, 0) // an empty record
 	}
 	b = fs.AppendUint(b, h.Creator)
-	if h.Series != 0 || h.ReplacedAs != "" || h.Overwritten != 0 {
+	if h.Series != 0 || h.ReplacedAs != "" || h.Overwritten != 0 || h.Replaces != 0 {
 		b = fs.AppendBytes(fs.AppendUint(fs.AppendBytes(b, h.Former), h.Series), h.ReplacedAs)
-		if h.Overwritten == 0 {
+		if h.Overwritten != 0 || h.Replaces != 0 {
+			b = fs.AppendUint(b, h.Overwritten)
+		}
+		if h.Replaces == 0 {
 			return b
 		}
-		return fs.AppendUint(b, h.Overwritten)
+		return fs.AppendUint(b, h.Replaces)
 	}
 	if h.Former != "" {
 		return fs.AppendBytes(b, h.Former)
@@ -126,6 +133,7 @@ func (h *inodeHistory) decode(d *fs.Decoder) {
 	h.Creator, h.Former = d.Uint(), d.String()
 	h.Series, h.ReplacedAs = fs.Ino(d.Uint()), d.String()
 	h.Overwritten = fs.Version(d.Uint())
+	h.Replaces = fs.Ino(d.Uint())
 }
 
 func (n *inode) append(b []byte) []byte {

@@ -744,6 +744,7 @@ func (u *txUndo) revive(old *inode) *inode {
 	n := &inode{Attr: old.Attr, Target: old.Target, made: true, dirty: true, changed: true}
 	n.Nlink, n.Used, n.HasXattr, n.Former = 0, 0, false, old.Former
 	n.Series, n.Overwritten = old.Series, old.Overwritten
+	n.Replaces = old.Replaces
 	n.Version = max(n.Version+1, fs.Version(u.tx.Time))
 	n.DataVersion = n.Version
 	n.Pinned = u.c.History.TxNum // any record may hold it

@@ -49,7 +49,8 @@ type identity struct {
 }
 
 // Versions returns up to limit versions of the files that have or had a path, newest first. The
-// present file's versions include those under its former names. KindIsDir for a directory.
+// newest file's versions include those under its former names, and those of the files that it has
+// replaced there. KindIsDir for a directory.
 func Versions(r kv.Reader, path string, limit int) (list []Version, err error) {
 	seen, err := sightings(r, path, limit)
 	if err != nil {
@@ -120,7 +121,53 @@ func sightings(r kv.Reader, path string, limit int) (list []sighting, err error)
 			list = append(list, sighting{s.Root - fs.RootIno + now.Ino, s.Num})
 		}
 	}
-	slices.SortStableFunc(list, func(a, b sighting) int { return cmp.Compare(b.until, a.until) })
+	if len(list) == 0 {
+		return nil, nil
+	}
+
+	newestFirst := func(a, b sighting) int { return cmp.Compare(b.until, a.until) }
+	replaced, err := replacedBy(r, slices.MinFunc(list, newestFirst).ino, snapshots, limit-1)
+	list = append(list, replaced...)
+	slices.SortStableFunc(list, newestFirst)
+	return list, err
+}
+
+// replacedBy returns sightings of up to limit files that a file has replaced in turn.
+func replacedBy(r kv.Reader, ino fs.Ino, snapshots []state.Hold, limit int) (list []sighting, err error) {
+	for len(list) < 4*limit { // as in sightings
+		earlier, err := state.Predecessor(r, ino)
+		if err != nil || earlier == 0 {
+			return list, unlessMissing(err)
+		}
+		found, err := sightingsOf(r, earlier, snapshots, 4*limit)
+		if err != nil || len(found) == 0 {
+			return list, err
+		}
+		list = append(list, found...)
+		ino = found[0].ino
+	}
+	return list, nil
+}
+
+// sightingsOf returns those of a file in undo records or, if there are none, in snapshots.
+func sightingsOf(r kv.Reader, ino fs.Ino, snapshots []state.Hold, limit int) (list []sighting, err error) {
+	kept, err := state.KeptOf(r, ino, limit)
+	for _, k := range kept {
+		list = append(list, sighting{k.Ino, k.Record})
+	}
+	if err != nil || len(list) > 0 {
+		return list, err
+	}
+
+	for i := range snapshots {
+		a, err := state.GetAttr(r, snapshots[i].Root-fs.RootIno+ino)
+		if unlessMissing(err) != nil {
+			return nil, err
+		}
+		if err == nil && a.Nlink > 0 {
+			list = append(list, sighting{a.Ino, snapshots[i].Num})
+		}
+	}
 	return list, nil
 }
 

@@ -15,7 +15,8 @@ const (
 	previewText     = 12 << 10 // bytes that are shown
 	previewImage    = 32 << 20 // bytes of the largest image that is shown
 	historyVersions = 12
-	historyInputs   = 5 // files that are named of those that a call read
+	moreVersions    = 200 // when the user asks for older ones
+	historyInputs   = 5   // files that are named of those that a call read
 )
 
 type fileData struct {
@@ -40,6 +41,8 @@ type fileData struct {
 	Move         *fileMove    // nil unless it is Gone
 	Provenance   []fileEvent  // newest first
 	NoProvenance error
+	// HasOlder is set if history has more versions than the page, which ShowsMore on request.
+	HasOlder, ShowsMore bool
 
 	versions    []*fileVersion // newest first
 	hasVersions bool           // even if the user may read none
@@ -78,7 +81,7 @@ func (r *request) file(at place) (reply, error) {
 		}
 		d.NoProvenance = d.addProvenance(r)
 	}
-	return &page{template: "file", Title: path.Base(d.Present), Section: "files", Live: !at.Past, Data: d}, nil
+	return &page{template: "file", Title: path.Base(d.Present), Section: "files", Live: !at.Past && !d.ShowsMore, Data: d}, nil
 }
 
 // missingFile shows the provenance of a deleted or moved file, or a folder that functions wait
@@ -86,7 +89,7 @@ func (r *request) file(at place) (reply, error) {
 func (r *request) missingFile(p string, notFound error) (reply, error) {
 	d := &fileData{place: placeOf(p, fs.Attr{}), Gone: true}
 	if d.addProvenance(r) == nil && (d.newestVersion() != nil || d.Move != nil && d.Move.To != "") {
-		return &page{template: "file", Title: path.Base(p), Section: "files", Live: true, Data: d}, nil
+		return &page{template: "file", Title: path.Base(p), Section: "files", Live: !d.ShowsMore, Data: d}, nil
 	}
 	list, err := r.functions()
 	if err != nil || !slices.ContainsFunc(list, func(a admin.Activity) bool { return slices.Contains(inputsOf(a.On), p) }) {

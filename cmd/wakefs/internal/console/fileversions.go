@@ -18,11 +18,18 @@ type fileVersion struct {
 
 // addVersions adds the versions of a path that the user may read.
 func (d *fileData) addVersions(r *request) error {
-	list, err := call(r, admin.ListVersions, admin.VersionsRequest{Path: []byte(d.Path), Limit: historyVersions})
+	limit := historyVersions
+	d.ShowsMore = r.Form.Has("older")
+	if d.ShowsMore {
+		limit = moreVersions
+	}
+	list, err := call(r, admin.ListVersions, admin.VersionsRequest{Path: []byte(d.Path), Limit: limit + 1})
 	if err != nil && fs.KindOf(err) != fs.KindNotFound {
 		return err
 	}
 	d.hasVersions = len(list) > 0
+	d.HasOlder = len(list) > limit || d.hasVersions && list[len(list)-1].Cut
+	list = list[:min(len(list), limit)]
 
 	own, err := r.functions()
 	versions := d.contentsOf(r, list)

@@ -60,6 +60,9 @@ func browse(r *request) (reply, error) {
 	if step := r.field("step"); step != "" {
 		return r.stepFrom(p, step == "previous")
 	}
+	if r.Form.Has("snapshots") && a.IsDir() && !userfs.InPast(p) {
+		return r.snapshotsOf(p)
+	}
 	at := placeOf(p, a)
 	if p != "/" {
 		dir, err := r.parentAt(path.Dir(p))

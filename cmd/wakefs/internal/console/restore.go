@@ -4,8 +4,11 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"strings"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/userfs"
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
 // restore copies a selection in the trash or in a snapshot to where it was.
@@ -47,8 +50,76 @@ func restore(r *request) (reply, error) {
 		q.Option.Label = "Also restore " + count(earlier, "item") + " deleted there before that"
 		return r.ask("Restore "+formerOf(choices).String()+"?", q), nil
 	}
+	if question, err := r.askToReplace(choices); question != nil || err != nil {
+		return question, err
+	}
 	r.recordSelection(s)
 	return r.restoreAll(choices, 0, fileURL(path.Dir(choices[0].Former)))
+}
+
+// askToReplace returns a question if files have changed since a snapshot. Once the user has agreed,
+// it lets the restoration replace exactly those.
+func (r *request) askToReplace(choices []userfs.Choice) (reply, error) {
+	if r.confirmed() && (!r.PostForm.Has("replace") || r.PostForm.Has("keep")) {
+		return nil, nil
+	}
+	changed, err := r.user.files.Changed(r.Context(), choices)
+	if err != nil || len(changed) == 0 {
+		return nil, err
+	}
+
+	var s selection
+	var files []fs.Attr
+	r.user.files.Replacing = map[fs.Ino]bool{}
+	for _, e := range changed {
+		s.paths = append(s.paths, e.Path)
+		files = append(files, e.Attr)
+		r.user.files.Replacing[e.Attr.Ino] = true
+	}
+	if err := r.expect("one of the files to replace", sightOfFiles(files...)); err != nil || r.confirmed() {
+		return nil, err
+	}
+
+	r.PostForm.Set("replace", "yes")
+	advice, _ := r.trashAdvice()
+	return r.ask("Restore "+formerOf(choices).String()+"?", question{
+		Text: []string{
+			"This brings back what is missing, and replaces " + count(len(changed), "changed file") + ". " +
+				"Files that were added since the snapshot stay.",
+			"A replaced file keeps its owner, its permissions and its shares. " + advice,
+		},
+		Details: s.details(), Button: "Replace", Danger: true, Back: r.backTo(r.filePath()),
+		Other: option{Field: "keep", Label: "Restore only what is missing"},
+	}), nil
+}
+
+// restoreQuotas gives restored folders the quotas of their originals, and says so.
+func (r *request) restoreQuotas(quotas []userfs.FormerQuota) (text string) {
+	const maxNamed = 5
+	r.outlastBrowser()
+	var set int
+	var lost []string
+	for _, q := range quotas {
+		if q.MaxBytes == 0 && q.MaxFiles == 0 {
+			lost = append(lost, clip(80, q.Path)+" (history no longer has the limit)")
+			continue
+		}
+		request := admin.QuotaRequest{Path: []byte(q.Path), MaxBytes: &q.MaxBytes, MaxFiles: &q.MaxFiles}
+		if _, err := call(r, admin.Quotas, request); err != nil {
+			lost = append(lost, clip(80, q.Path)+" ("+clip(120, r.user.Explain(err))+")")
+			continue
+		}
+		set++
+	}
+
+	if set > 0 {
+		text = " Restored " + count(set, "quota") + " too."
+	}
+	if len(lost) > 0 {
+		text += " An administrator must set " + count(len(lost), "quota") + " again: " +
+			strings.Join(lost[:min(len(lost), maxNamed)], ", ") + "."
+	}
+	return text
 }
 
 func formerOf(choices []userfs.Choice) selection {
@@ -62,6 +133,13 @@ func formerOf(choices []userfs.Choice) selection {
 // restoreAll restores, and reports what it could not. expected is the number of entries, or 0.
 func (r *request) restoreAll(choices []userfs.Choice, expected int, back string) (reply, error) {
 	got, err := r.user.files.RestoreAll(context.WithoutCancel(r.Context()), choices)
+	also := r.restoreQuotas(got.Quotas)
+	if got.Replaced > 0 {
+		also += " Replaced " + count(got.Replaced, "changed file") + "."
+	}
+	if got.Unchanged > 0 {
+		also += " Kept " + count(got.Unchanged, "unchanged file") + "."
+	}
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("after restoring %s: %w", describeTree(got.Tree), err)
@@ -70,8 +148,10 @@ func (r *request) restoreAll(choices []userfs.Choice, expected int, back string)
 	}
 	if left := max(got.Left, expected-got.Entries()-got.Remade); left > 0 {
 		o := outcome{Back: back}
-		o.Text = []string{"Restored " + describeTree(got.Tree) + ", but not " +
-			count(left, "item") + ". Nothing was replaced."}
+		if got.Replaced == 0 {
+			also += " Nothing was replaced."
+		}
+		o.Text = []string{"Restored " + describeTree(got.Tree) + ", but not " + count(left, "item") + "." + also}
 		if got.Left == 0 {
 			o.Text = append(o.Text, "The rest exists again, or is not in the trash.")
 		}
@@ -84,7 +164,7 @@ func (r *request) restoreAll(choices []userfs.Choice, expected int, back string)
 	if c := choices[0]; len(choices) == 1 && !c.Attr.IsDir() {
 		command = r.shell("cp -a", c.Path, c.Former)
 	}
-	text := "Restored " + formerOf(choices).String() + ": " + describeTree(got.Tree) + "."
+	text := "Restored " + formerOf(choices).String() + ": " + describeTree(got.Tree) + "." + also
 	if got.Remade > 0 {
 		text += " Kept " + count(got.Remade, "item") + " that a function or a user has just made anew."
 	}

@@ -1,10 +1,6 @@
 package console
 
-import (
-	"path"
-
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/userfs"
-)
+import "github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/userfs"
 
 type trashData struct {
 	place
@@ -31,16 +27,14 @@ func trash(r *request) (reply, error) {
 		return nil, err
 	}
 	budget, _ := d.limits()
-	list, found, err := r.user.files.Deleted(r.Context(), userfs.Entry{Path: p, Attr: a}, budget)
+	list, found, err := r.user.files.Deleted(r.Context(), userfs.Entry{Path: p, Attr: a}, matches, budget)
 	if err != nil {
 		return nil, err
 	}
 	d.Found.Stopped, d.Found.Names = found.Stopped, found.Names
 	var rows []*fileRow
 	for _, k := range list {
-		if matches(path.Base(k.Former)) {
-			rows = append(rows, d.foundRow(k.Entry, k.Former))
-		}
+		rows = append(rows, d.foundRow(k.Entry, k.Former))
 	}
 	d.sortAndCut(rows)
 	return &page{template: "trash", Title: "Trash", Section: "files", Data: d}, d.finish(r)

@@ -38,6 +38,19 @@ func setQuota(dir string, l limit) step {
 	}}
 }
 
+// liftRestoredQuotas lifts the quotas that copies from the snapshot have got at and below a path.
+// The snapshot may have more than such a quota allows.
+func (w *world) liftRestoredQuotas(top string) error {
+	all, err := admin.Quotas.Call(context.Background(), w.node, admin.QuotaRequest{})
+	for i := 0; i < len(all) && err == nil; i++ {
+		if within(all[i].Path, w.abs(top)) {
+			request := admin.QuotaRequest{Path: []byte(all[i].Path), Remove: true}
+			_, err = admin.Quotas.Call(context.Background(), w.node, request)
+		}
+	}
+	return err
+}
+
 // usage walks a folder as du does: further names of a file in it count nothing.
 func (t tree) usage(dir string) (used limit) {
 	seen := map[uint64]bool{}

@@ -184,8 +184,13 @@ func consoleRestore(p string, named bool) step {
 			form.Set("to", w.abs(p))
 		}
 		target := url.URL{Path: "/restore/.past/" + w.name + w.abs(p)}
+		w.counting.RLock()
 		got, err := w.console(root, "POST", target, form.Encode())
+		w.counting.RUnlock()
 		if err != nil {
+			return err
+		}
+		if err := w.liftRestoredQuotas(p); err != nil {
 			return err
 		}
 		after, err := w.look()

@@ -3,6 +3,7 @@ package userfs
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"path"
 
 	"github.com/wakefs/wakefs/fs"
@@ -140,11 +141,13 @@ func (u *FS) RemoveAll(ctx context.Context, paths []string) (gone Tree, during P
 	m := u.Files.Meta()
 	during.From = u.Clock()
 	during.To = during.From
+	job := u.Cred
+	job.Process = fs.FirstJob + rand.Uint32N(fs.Jobs)
 	err = u.walk(ctx, paths, func(t *target) error {
 		ctx, cancel := u.WithTimeout(ctx)
 		defer cancel()
 		during.To = max(during.To, u.Clock()) // the clock may be set back
-		tx := &fs.Tx{Time: during.To, Cred: u.Cred, Check: true, Ops: []fs.Op{t.unlink()}}
+		tx := &fs.Tx{Time: during.To, Cred: job, Check: true, Ops: []fs.Op{t.unlink()}}
 		_, err := m.Propose(ctx, tx, fs.Accepted)
 		if fs.KindOf(err) == fs.KindNotFound { // a function may remove a result with its source
 			return nil

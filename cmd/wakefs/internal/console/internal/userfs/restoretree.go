@@ -1,6 +1,7 @@
 package userfs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -17,7 +18,8 @@ import (
 // Always is the period that has every time.
 var Always = Period{math.MinInt64, math.MaxInt64}
 
-// deletionPause is the time without a removal that separates two deletions.
+// deletionPause is the time without a removal that separates two deletions outside the console,
+// which history cannot tell apart otherwise.
 const deletionPause = 10 * time.Second
 
 // maxProblems is how many errors a Restoration keeps.
@@ -31,8 +33,18 @@ type Restoration struct {
 	// Remade counts the entries that were created anew while the restoration ran, as by a function
 	// that a restored file has woken.
 	Remade int
+	// Unchanged counts the present files that are as in the snapshot, and Replaced those of Tree that
+	// have taken the place of a changed one.
+	Unchanged, Replaced int
+	Quotas              []FormerQuota // of the folders that are copies; the caller sets them
 
 	begun int64 // ns since the Unix epoch
+}
+
+// A FormerQuota is that of a folder's original.
+type FormerQuota struct {
+	Path string
+	fs.Ending
 }
 
 // note counts an error that concerns only one entry, and returns any other.
@@ -90,11 +102,11 @@ type Choice struct {
 // LastDeletion returns the period in which a folder's last entries were deleted, and how many were
 // deleted before. In a snapshot the period is Always. KindTooBig for more than MaxTree entries.
 func (u *FS) LastDeletion(ctx context.Context, top Kept) (last Period, earlier int, err error) {
-	var times []int64
+	var all []Entry
 	var descend func(Kept) error
 	descend = func(k Kept) error {
-		times = append(times, k.Attr.Ctime)
-		if len(times) > MaxTree {
+		all = append(all, k.Entry)
+		if len(all) > MaxTree {
 			return tooManyToRestore(top.Former)
 		}
 		if !k.Attr.IsDir() {
@@ -117,17 +129,36 @@ func (u *FS) LastDeletion(ctx context.Context, top Kept) (last Period, earlier i
 	if err := descend(top); err != nil || !InTrash(top.Path) {
 		return Always, 0, err
 	}
-	slices.Sort(times)
-	first := len(times) - 1
-	for first > 0 && times[first]-times[first-1] < int64(deletionPause) {
+	slices.SortFunc(all, func(a, b Entry) int { return cmp.Compare(a.Attr.Ctime, b.Attr.Ctime) })
+	first, err := u.firstOfDeletion(ctx, top.Entry, all)
+	return Period{all[first].Attr.Ctime, Always.To}, first, err
+}
+
+// firstOfDeletion returns the index at which the last deletion begins among a folder's entries,
+// which are in the order of their deletions and include the folder.
+func (u *FS) firstOfDeletion(ctx context.Context, top Entry, all []Entry) (int, error) {
+	last, err := u.ending(ctx, top)
+	if err != nil {
+		return 0, err
+	}
+	if last.Job != 0 {
+		for i, e := range all {
+			if end, err := u.ending(ctx, e); end.Job == last.Job || unlessUnseen(err) != nil {
+				return i, err
+			}
+		}
+	}
+
+	first := len(all) - 1
+	for first > 0 && all[first].Attr.Ctime-all[first-1].Attr.Ctime < int64(deletionPause) {
 		first--
 	}
-	return Period{times[first], Always.To}, first, nil
+	return first, nil
 }
 
 // RestoreAll brings entries of the past back to their former paths, and folders with what is in
 // them. It undoes their deletions if the user may, and else copies them as Restore does.
-// It replaces nothing, so it can be repeated after an error.
+// It replaces only the files in Replacing, so it can be repeated after an error.
 func (u *FS) RestoreAll(ctx context.Context, choices []Choice) (Restoration, error) {
 	r := Restoration{begun: u.Clock()}
 	restorer := *u
@@ -187,6 +218,12 @@ func (u *FS) restoreTree(ctx context.Context, k Kept, during Period, r *Restorat
 			r.Remade++
 		}
 	}
+	var end fs.Ending
+	if created != 0 {
+		if end, err = u.ending(ctx, k.Entry); err != nil {
+			return err
+		}
+	}
 	var children []Choice
 	for _, child := range list {
 		u.pins.pin(child.Entry)
@@ -197,6 +234,9 @@ func (u *FS) restoreTree(ctx context.Context, k Kept, during Period, r *Restorat
 	}
 	if created == 0 {
 		return nil
+	}
+	if end.HadQuota {
+		r.Quotas = append(r.Quotas, FormerQuota{k.Former, end})
 	}
 	return u.commit(ctx, fs.Accepted, func(o *op) error { // its entries have changed its time
 		return at(k.Former, o.copyRights(k.Entry, created, k.Former))
@@ -212,6 +252,9 @@ func (u *FS) restoreLeaf(ctx context.Context, k Kept, r *Restoration) error {
 	if fs.KindOf(err) == fs.KindExists && u.isRemade(ctx, k, r) {
 		r.Remade++
 		return nil
+	}
+	if fs.KindOf(err) == fs.KindExists {
+		return u.restoreOver(ctx, k, err, r)
 	}
 	if err != nil {
 		return err

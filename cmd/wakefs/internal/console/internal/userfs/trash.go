@@ -173,16 +173,18 @@ func (u *FS) findDeleted(ctx context.Context, p string, during Period) (Entry, e
 // A trashScan compares folders of the trash with the present ones.
 type trashScan struct {
 	scan
-	newest map[string]Kept // by former path
+	matches func(name string) bool
+	newest  map[string]Kept // by former path
 
 	moved    map[string]string // as in fs.MovedFolders
 	arrivals []Kept            // from findArrivals
 }
 
 // Deleted returns what is missing below a folder and in the trash, as far as the user could restore
-// it. A deleted folder is one entry. The folder must come from Stat.
-func (u *FS) Deleted(ctx context.Context, top Entry, budget Budget) ([]Kept, Found, error) {
-	s := &trashScan{scan: scan{left: budget}, newest: map[string]Kept{}}
+// it and its name matches. A deleted folder is one entry. If the budget runs out, the newest
+// deletions are still among them. The folder must come from Stat.
+func (u *FS) Deleted(ctx context.Context, top Entry, matches func(string) bool, budget Budget) ([]Kept, Found, error) {
+	s := &trashScan{scan: scan{left: budget}, matches: matches, newest: map[string]Kept{}}
 	err := u.view(ctx, func(o *op) error {
 		s.op = o
 		if err := s.findArrivals(top.Path); err != nil {
@@ -200,7 +202,10 @@ func (u *FS) Deleted(ctx context.Context, top Entry, budget Budget) ([]Kept, Fou
 		if err := s.compareArrivals(top.Path); err != nil {
 			return err
 		}
-		return s.run()
+		if err := s.run(); err != nil || !s.Stopped {
+			return err
+		}
+		return s.addNewest(folders, top)
 	})
 	return slices.Collect(maps.Values(s.newest)), s.Found, err
 }
@@ -262,39 +267,87 @@ func (s *trashScan) foldersFor(p string) (folders []Entry, err error) {
 	return folders, nil
 }
 
-// compare queues a folder of the trash, for which the present has one too.
-func (s *trashScan) compare(kept, present Entry) error {
+// A comparison is a folder of the trash, for which the present has one too.
+type comparison struct {
+	kept, present Entry
+	editable      bool // the user may add to the present one
+}
+
+func (s *trashScan) newComparison(kept, present Entry) (*comparison, error) {
 	editable, err := s.MayEdit(s.ctx, &present.Attr)
+	return &comparison{kept, present, editable}, err
+}
+
+// compare queues a comparison.
+func (s *trashScan) compare(kept, present Entry) error {
+	c, err := s.newComparison(kept, present)
 	if err != nil {
 		return err
 	}
 	s.enter(kept, func(_ fs.Ino, e Entry) error {
-		wanted := editable && s.MightRead(&e.Attr)
-		if !wanted && !e.Attr.IsDir() {
-			return nil
-		}
-		if _, hasMoved, err := s.statMoved(e.Path); hasMoved || err != nil {
+		now, err := s.examine(c, e)
+		if now == nil || err != nil {
 			return err
 		}
-		name, err := s.formerName(s.ctx, e)
-		if err != nil {
-			return err
-		}
-		if !e.Attr.IsDir() && name != path.Base(e.Path) { // an earlier version
-			s.left -= requestCost
-			return nil
-		}
-		former := path.Join(present.Path, name)
-		a, err := s.lookup(present.Attr.Ino, name)
-		switch {
-		case err == nil && a.IsDir() && e.Attr.IsDir():
-			return s.compare(e, Entry{former, a})
-		case !IsMissing(err):
-			return err
-		case wanted && e.Attr.Ctime > s.newest[former].Attr.Ctime:
-			s.newest[former] = Kept{e, former}
-		}
-		return nil
+		return s.compare(e, *now)
 	})
 	return nil
+}
+
+// examine notes an entry of the trash if it is missing in the present. For a folder that is not, it
+// returns the present folder.
+func (s *trashScan) examine(c *comparison, e Entry) (*Entry, error) {
+	plain, _, _ := fs.CutTrashSuffix(path.Base(e.Path))
+	wanted := c.editable && s.MightRead(&e.Attr) && (s.matches(plain) || s.matches(path.Base(e.Path)))
+	if !wanted && !e.Attr.IsDir() {
+		return nil, nil
+	}
+	if _, hasMoved, err := s.statMoved(e.Path); hasMoved || err != nil {
+		return nil, err
+	}
+	name, err := s.formerName(s.ctx, e)
+	if err != nil {
+		return nil, err
+	}
+	if !e.Attr.IsDir() && name != path.Base(e.Path) { // an earlier version
+		s.left -= requestCost
+		return nil, nil
+	}
+
+	former := path.Join(c.present.Path, name)
+	a, err := s.lookup(c.present.Attr.Ino, name)
+	switch {
+	case err == nil && a.IsDir() && e.Attr.IsDir():
+		return &Entry{former, a}, nil
+	case !IsMissing(err):
+		return nil, err
+	case !wanted || !s.matches(name) || e.Attr.Ctime <= s.newest[former].Attr.Ctime:
+		return nil, nil
+	}
+
+	if e.Attr.IsRegular() {
+		s.left -= requestCost
+		if end, err := s.ending(s.ctx, e); end.Replaced || err != nil { // its new version was renamed
+			return nil, err
+		}
+	}
+	s.newest[former] = Kept{e, former}
+	return nil, nil
+}
+
+// ending returns what history knows of the end of an entry in the past.
+func (u *FS) ending(ctx context.Context, e Entry) (end fs.Ending, err error) {
+	ctx, cancel := u.WithTimeout(ctx)
+	defer cancel()
+	value, err := u.Files.Meta().GetXattr(ctx, e.Attr.Ino, fs.EndingXattr)
+	if fs.KindOf(err) == fs.KindNoAttr { // the leader is of release 0.10.0
+		return end, nil
+	}
+	if err != nil {
+		return end, at(e.Path, err)
+	}
+
+	d := fs.Decoder{B: value}
+	end.Decode(&d)
+	return end, d.Err
 }

@@ -16,7 +16,7 @@
 //
 // What an administrator creates belongs to the node's user, as does a restored copy that its former
 // owner may no longer read. A new version has the time of its upload. The trash does not list a
-// file whose name another has now.
+// file whose name another has now, or that a new version has replaced.
 package userfs
 
 import (
@@ -60,6 +60,8 @@ type FS struct {
 	IsHome func(p string) bool
 	// Undoing keeps restored files open to their former owners; see keepFormerOwner.
 	Undoing bool
+	// Replacing has the present files that a restoration may replace; see Changed.
+	Replacing map[fs.Ino]bool
 
 	// These are set only in the copy that one restoration uses.
 	pins        trashPins
