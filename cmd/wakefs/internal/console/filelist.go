@@ -73,6 +73,7 @@ type fileRow struct {
 	Readable, Removable bool
 	Reach               userfs.Reach // empty in the past
 	Published           bool         // it has a public link that the user may see
+	Needy               int          // the files below a folder that need a person
 	Outcome             *fileOutcome // the most urgent; nil if there is none
 }
 

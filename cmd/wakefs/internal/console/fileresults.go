@@ -21,6 +21,8 @@ type fileResult struct {
 	Wrote []string // those that the user may read
 	More  bool
 
+	Dismissable bool // it needs a person, and the user may end that
+
 	Stages []stageRow // what has become of them
 }
 
@@ -40,7 +42,7 @@ func (d *fileData) addResults(r *request, p string) error {
 
 	slices.SortStableFunc(list, compareUrgency)
 	for _, o := range list {
-		d.Results = append(d.Results, fileResult{fileOutcome: o})
+		d.Results = append(d.Results, fileResult{fileOutcome: o, Dismissable: o.State.NeedsPerson() && o.Own && r.user.Author()})
 		if o.State != fs.FileDone && o.State != fs.FileRejected {
 			continue
 		}

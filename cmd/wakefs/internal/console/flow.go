@@ -49,6 +49,7 @@ type flowEdge struct {
 
 type flowData struct {
 	Filter          string
+	Needy           []asideFolder
 	Lanes           part[lane]
 	Width, Height   int
 	Inputs, Outputs []folderBox
@@ -66,7 +67,7 @@ func flow(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &flowData{Filter: r.field("q"), Width: picture.FlowWidth}
+	d := &flowData{Filter: r.field("q"), Needy: r.needyFolders(), Width: picture.FlowWidth}
 	var lanes []lane
 	for _, a := range list {
 		if matches(&a, d.Filter) {

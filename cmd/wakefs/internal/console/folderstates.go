@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -83,6 +84,11 @@ func (d *folderData) addStates(r *request, s *folderStates) {
 	}
 
 	s.all.countFurther(r, d, deep, news)
+	for _, row := range d.Rows {
+		if row.Attr.IsDir() {
+			row.Needy = max(s.all.below[row.Name], s.all.belowSoFar[row.Name])
+		}
+	}
 	d.Attention.Counting = !s.all.complete
 	d.Attention.Files = max(d.Attention.Files, s.all.files, s.all.soFar)
 	d.Attention.Err = cmp.Or(d.Attention.Err, s.all.err)
@@ -138,17 +144,19 @@ func (s *rowStates) update(r *request, d *folderData) (news bool) {
 // A tally counts the files that need a person in a folder that has subfolders, or several pages.
 type tally struct {
 	pace
-	files    int // as of the last complete count
-	took     int // the steps of that count
+	files    int            // as of the last complete count
+	below    map[string]int // those of them in each subfolder, by its name
+	took     int            // the steps of that count
 	complete bool
 	err      error
 	version  fs.Version // of the folder, at the last query
 
 	// The count that is under way in a large folder.
-	after string
-	soFar int
-	steps int
-	spent time.Duration
+	after      string
+	soFar      int
+	belowSoFar map[string]int
+	steps      int
+	spent      time.Duration
 }
 
 // stepsAtOnce is how many steps through a large folder follow each other without a rest.
@@ -172,6 +180,7 @@ func (t *tally) countFurther(r *request, d *folderData, deep, news bool) {
 			return
 		}
 		t.soFar, t.steps = t.soFar+len(step.files), t.steps+1
+		t.countBelow(d.Path, step.files)
 		t.after, more = step.next, step.next != ""
 	}
 	t.spent += time.Since(begun)
@@ -182,5 +191,21 @@ func (t *tally) countFurther(r *request, d *folderData, deep, news bool) {
 
 	t.due = t.due.Add(restFactor * t.spent)
 	t.files, t.complete = t.soFar, true
+	t.below = t.belowSoFar
+	t.belowSoFar = nil
 	t.took, t.steps, t.soFar, t.spent = t.steps, 0, 0, 0
+}
+
+// countBelow adds files to the subfolders that have them. It counts at most maxSorted
+// subfolders.
+func (t *tally) countBelow(dir string, files []fileOutcome) {
+	if t.belowSoFar == nil {
+		t.belowSoFar = map[string]int{}
+	}
+	for i := range files {
+		name, _, isBelow := strings.Cut(relative(dir, files[i].Path), "/")
+		if isBelow && (t.belowSoFar[name] > 0 || len(t.belowSoFar) < maxSorted) {
+			t.belowSoFar[name]++
+		}
+	}
 }

@@ -28,7 +28,8 @@ func functions(r *request) (reply, error) {
 	return &page{template: "functions", Title: "Functions", Section: "functions", Live: true, Data: struct {
 		Filter string
 		List   part[admin.Activity]
-	}{filter, paginate(r, "page", list, functionsPage)}}, err
+		Needy  []asideFolder
+	}{filter, paginate(r, "page", list, functionsPage), r.needyFolders()}}, err
 }
 
 // function returns the function that the URL names, if it is the user's, with the files of a

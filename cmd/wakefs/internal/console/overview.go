@@ -48,6 +48,7 @@ type overviewData struct {
 	Unknown   error // why nothing is known about the functions
 	Functions int
 	Troubled  part[admin.Activity] // for users who do not see the status
+	Needy     []asideFolder
 	Charts    []chart
 	Entries   []admin.Entry
 }
@@ -80,6 +81,8 @@ func overview(r *request) (reply, error) {
 		d.Well, d.Headline = false, "One function needs attention."
 	case troubled > 1:
 		d.Well, d.Headline = false, number(troubled)+" functions need attention."
+	case len(d.Needy) > 0:
+		d.Well, d.Headline = false, "Some files need attention."
 	default:
 		d.Headline = "All is well."
 	}
@@ -114,6 +117,7 @@ func (d *overviewData) addFunctions(r *request) error {
 		return err
 	}
 	d.Functions = len(list)
+	d.Needy = r.needyFolders()
 	if d.Status == nil {
 		d.Troubled = paginate(r, "page", slices.DeleteFunc(list, func(a admin.Activity) bool { return !a.NeedsPerson }), 10)
 	}

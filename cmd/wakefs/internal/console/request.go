@@ -27,7 +27,8 @@ type request struct {
 	asked bool
 	// memory lasts from one rendering of an event stream to the next.
 	memory struct {
-		folder  *folderStates // nil outside a stream
+		folder  *folderStates            // nil outside a stream
+		watched map[string]*folderStates // see needyFolders
 		changes map[fs.InvocationID][]admin.PathChange
 		descent lastDescent
 	}

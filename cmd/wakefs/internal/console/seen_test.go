@@ -26,7 +26,7 @@ func TestFormsActOnWhatTheyShowed(t *testing.T) {
 	t.Parallel()
 	newOffice(t).run(map[string]func(*office){
 		"user": staleUserForm, "file": staleFileForms, "permissions": stalePermissions, "dismiss": staleDismissal,
-		"rollback": formsStartFromLiveVersion,
+		"shown": rejectedFilesAreShown, "rollback": formsStartFromLiveVersion,
 	})
 }
 
@@ -87,6 +87,24 @@ func staleDismissal(o *office) {
 
 	o.admin.post(dismiss, seen).want(o.t, 409, hasChanged)
 	o.admin.acts(dismiss, o.admin.get("/functions/picky/attention").seen(o.t, "/dismiss"), "Dismissed")
+}
+
+func rejectedFilesAreShown(o *office) {
+	stream := func(target string) response { return o.admin.send("GET", target, nil, "Accept", "text/event-stream") }
+	o.write(0, "/triggers/strict.go", strings.Replace(rejecter, "orders", "bills", 1), 0o644)
+	o.settle()
+	o.admin.put("/bills/acme/b", 204)
+	o.settle()
+	o.refresh()
+	stream("/").want(o.t, 200, "Some files need attention")
+	for _, target := range []string{"/", "/flow", "/functions"} {
+		stream(target).want(o.t, 200, "1 file in <bdi>/bills</bdi> needs attention")
+	}
+	stream("/files/bills").want(o.t, 200, "1 file needs attention</small>")
+
+	seen := o.admin.get("/files/bills/acme/b").seen(o.t, "/dismiss")
+	o.admin.acts("/functions/strict/dismiss?file=/bills/acme/b", seen, "Dismissed")
+	stream("/").lacks(o.t, "Some files", "needy-folders")
 }
 
 const tunable = `package main

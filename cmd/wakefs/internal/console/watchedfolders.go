@@ -1,0 +1,80 @@
+package console
+
+import (
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// The pages about functions say which of their folders have files that need a person. They count as
+// the page of each folder does, so only in their event streams.
+
+// maxWatched bounds the folders that one page counts.
+const maxWatched = 16
+
+// watchedFolders returns the highest folders in which the rules of functions match. Those of the
+// functions that were called last come first.
+func watchedFolders(functions []admin.Activity) (highest []string) {
+	var all []string
+	for _, a := range slices.SortedStableFunc(slices.Values(functions), func(a, b admin.Activity) int {
+		return b.LastAt.Compare(a.LastAt)
+	}) {
+		all = append(all, slices.DeleteFunc(inputsOf(a.On), func(in string) bool { return !path.IsAbs(in) })...)
+	}
+	for _, dir := range all {
+		if len(highest) < maxWatched && !isWithinAny(dir, highest) {
+			highest = slices.DeleteFunc(highest, func(below string) bool { return script.Within(below, dir) })
+			highest = append(highest, dir)
+		}
+	}
+	return highest
+}
+
+func isWithinAny(p string, folders []string) bool {
+	return slices.ContainsFunc(folders, func(dir string) bool { return script.Within(p, dir) })
+}
+
+// needyFolders returns those folders of the user's functions in which files need a person, and the
+// folders to which such files have been moved. It returns none outside a stream.
+func (r *request) needyFolders() (list []asideFolder) {
+	if r.memory.folder == nil {
+		return nil
+	}
+	functions, _ := r.functions() // the page reports the error
+	watched := watchedFolders(functions)
+	known := r.memory.watched
+	r.memory.watched = map[string]*folderStates{}
+
+	files := map[string]int{}
+	for _, dir := range watched {
+		a, err := r.user.files.Stat(r.Context(), dir)
+		if err != nil || !a.IsDir() { // a folder may be missing, or closed to the user
+			continue
+		}
+		s := known[dir]
+		if s == nil {
+			s = new(folderStates)
+		}
+		r.memory.watched[dir] = s
+
+		d := &folderData{place: placeOf(dir, a), Watched: true}
+		s.all.countFurther(r, d, true, false)
+		files[dir] = max(s.all.files, s.all.soFar)
+		s.aside.update(r, d)
+		for _, f := range s.aside.folders {
+			if !isWithinAny(f.Path, watched) {
+				files[f.Path] = f.Files
+			}
+		}
+	}
+
+	for _, dir := range slices.Sorted(maps.Keys(files)) {
+		if files[dir] > 0 {
+			list = append(list, asideFolder{dir, files[dir]})
+		}
+	}
+	return list
+}
