@@ -114,10 +114,10 @@ func TestRestoreRacesAFunction(t *testing.T) {
 		t.Errorf("the result is %+v", r)
 	}
 
-	// What was there before is still reported.
+	// What was there before is still reported, unless it is as in the snapshot.
 	r, err = a.RestoreAll(ctx, []Choice{{k, Always}})
 	a.must(err)
-	if r.Left != 3 || r.Remade != 0 {
+	if r.Left != 1 || r.Unchanged != 2 || r.Remade != 0 {
 		t.Errorf("the second result is %+v", r)
 	}
 }
