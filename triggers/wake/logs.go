@@ -28,8 +28,8 @@ const maxLogLine = 64 << 10
 // output of slog and similar loggers, and any line that starts with a date such as 2026-01-02. In
 // an access log, status 5xx is an error, 4xx is a warning, and other statuses have no level.
 //
-// Encodings, compression and errors from each are handled as in [Context.EachLine]. But a log records
-// whatever others send, so a byte that is not text is no error. In UTF-8, it stays as it is.
+// Encodings, compression and errors from each are handled as in [Context.EachLine]. But a log
+// records whatever others send, so a byte that is not text is no error. In UTF-8, it stays.
 func (c *Context) EachLogLine(name string, each func(line LogLine) error) error {
 	info, err := c.Stat(name) // for the year, which syslog omits
 	if err != nil {

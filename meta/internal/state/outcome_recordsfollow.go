@@ -48,8 +48,8 @@ func (t *txn) recordUndone(h *Hold) error {
 const maxLettersOfRedo = 4096
 
 // accountForReplaced gives the version of an undone call a dead letter if it has been overwritten,
-// and a redo drops that letter. The record of the file is that of its later version, so nothing else
-// can show that this version has no results.
+// and a redo drops that letter. The record of the file is that of its later version, so nothing
+// else can show that this version has no results.
 func (t *txn) accountForReplaced(trigger string, h *Hold, c *Call) error {
 	w, e := t.m.triggers.named(trigger), &c.Event
 	s, err := t.queue.stat(trigger)

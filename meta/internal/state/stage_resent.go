@@ -6,18 +6,19 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Someone who deletes a source may clean up, or may leave it out of the delivery. Nothing tells which,
-// so a unit's call reads the result of a source that is gone only in these cases:
+// Someone who deletes a source may clean up, or may leave it out of the delivery. Nothing tells
+// which, so a unit's call reads the result of a source that is gone only in these cases:
 //
 //   - a call has taken the source away, and no earlier marker has had that result;
 //   - a call for the unit has had the result, and the delivery has not come again; or
 //   - a person has dismissed the unit's folder since its last call.
 //
 // A delivery has come again if the folder of its sources is new, or the unit has got a new part. A
-// folder of results also grows after a pause in one delivery. So for such a folder, one of the files
-// that it had must have been made from a new source.
+// folder of results also grows after a pause in one delivery. So for such a folder, one of the
+// files that it had must have been made from a new source.
 
-// readUnitRecords sets unitSources.seen and accepted.
+// readUnitRecords sets unitSources.seen and accepted, from the entries of a quiet folder, or those
+// of noteMarkerName and noteDismissed.
 func (s *stageSearch) readUnitRecords() error {
 	var l stats
 	var list outcomes
@@ -33,7 +34,7 @@ func (s *stageSearch) readUnitRecords() error {
 	u.seen, u.accepted = 0, 0
 	for _, o := range list {
 		switch {
-		case o.ledger == l.id && o.marks&markDismissed == 0, o.ledger == l.id.parts() && o.sentTo != "": // see noteMarkerName
+		case o.ledger == l.id && o.marks&markDismissed == 0, o.ledger == l.id.parts() && o.sentTo != "":
 			u.seen = max(u.seen, o.seen)
 		case o.ledger == l.id.parts() && o.marks&markDismissed != 0:
 			u.accepted = o.seen

@@ -203,8 +203,8 @@ func load(c *wake.Context, file string) (map[string]string, error) {
 			if name, sum, ok := strings.CutLast(tagged, ") = "); ok {
 				sums[name] = sum
 			}
-		} else if sum, name, ok := strings.Cut(line, " "); ok && len(name) > 1 { // a space or * is the mode
-			sums[name[1:]] = sum
+		} else if sum, name, ok := strings.Cut(line, " "); ok && len(name) > 1 {
+			sums[name[1:]] = sum // after a space or *, which is the mode
 		}
 	}
 	return sums, nil

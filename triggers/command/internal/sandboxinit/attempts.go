@@ -14,7 +14,7 @@ type Attempt uint8
 const (
 	NoAttempt      Attempt = iota
 	FailedAttempt          // a socket was refused, or a connection led nowhere
-	UnknownAttempt         // the kernel does not report refused sockets, or its counters are unreadable
+	UnknownAttempt         // the kernel does not report refused sockets, or hides its counters
 )
 
 // attemptToConnect is called once after each job. A sandbox with TCP runs only one job, so its

@@ -64,8 +64,8 @@ func (h *fileHandlers) isFolderForMarker(ctx context.Context, t *fs.Trigger, p s
 	return err == nil && a.IsDir() && slices.ContainsFunc(t.On, func(on fs.Match) bool { return slices.Contains(on.Needs, ".") })
 }
 
-// awaitsOutdatedResult reports whether an outcome, which may be nil, is that of the quiet folder at a
-// path, which waits because of a result whose source is gone.
+// awaitsOutdatedResult reports whether an outcome, which may be nil, is that of the quiet folder at
+// a path, which waits because of a result whose source is gone.
 func (h *fileHandlers) awaitsOutdatedResult(o *fs.Outcome, p string) bool {
 	if o == nil || o.State != fs.FileWaiting || o.Path != p || o.Event == nil || !o.Event.Event.IsFolderArrival() {
 		return false
