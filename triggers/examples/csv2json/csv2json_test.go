@@ -88,7 +88,7 @@ func TestSpreadsheetDialects(t *testing.T) {
 func TestFileInAnotherEncoding(t *testing.T) {
 	w := waketest.New(t, map[string]string{"/inbox/a.csv": "name;place\r\n\xc8esk\xe1;Brno\r\n"})
 	err := Handle(w.Context, w.Arrive("/inbox/a.csv"))
-	if got := w.Files()["/outbox/a.json.error"]; err != nil || !strings.Contains(got, "set Encoding") {
+	if got := w.Files()["/outbox/a.json.error"]; err != nil || !strings.Contains(got, "the function's Encoding") {
 		t.Errorf("%q, %v", got, err)
 	}
 

@@ -64,7 +64,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 	hours, first, err := countLines(c, e.Path)
 	if errors.Is(err, wake.ErrFormat) {
-		return c.Reject(e, "it is not counted, because it cannot be read: "+wake.ReasonOf(err))
+		return c.Reject(e, "it is not counted, because it cannot be unpacked or decoded: "+wake.ReasonOf(err))
 	}
 	if err != nil {
 		return err

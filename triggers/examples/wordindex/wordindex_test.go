@@ -315,7 +315,7 @@ func TestTextInAnotherEncoding(t *testing.T) {
 	if err := HandleBatch(w.Context, events); err != nil || search(w, "gärten") != "2 /docs/b.txt\n" {
 		t.Errorf("%q, %v", search(w, "gärten"), err)
 	}
-	if logs := strings.Join(w.Logs(), "\n"); !strings.Contains(logs, "/docs/a.txt") || !strings.Contains(logs, "set Encoding") {
+	if logs := strings.Join(w.Logs(), "\n"); !strings.Contains(logs, "/docs/a.txt") || !strings.Contains(logs, "the function's Encoding") {
 		t.Errorf("the log does not name the text and the parameter: %s", logs)
 	}
 
