@@ -133,12 +133,15 @@ func (p *Process) checkLoss() error {
 
 	isSent := p.relay.hasSent.Load() || p.hasPrinted && t.savesOutput
 	isSaved := l.hasResult || l.wasRead && isSent
-	isOffline := !p.relay.hasSent.Load() && !t.isFilter && !slices.Contains(t.Without, terminal.Network)
+	mayNeedNetwork := !t.isFilter && !slices.Contains(t.Without, terminal.Network)
+	isOffline := mayNeedNetwork && !p.relay.hasSent.Load()
+	takesFilter := t.inImage || len(p.plan.Network.Listeners) > 0 // in place of --without-network
 	switch {
 	case p.relay.hasMissed.Load() && !p.relay.hasSent.Load():
 		return errUnsentInput(l.path)
-	case isOffline && p.result.Connecting == sandboxinit.FailedAttempt:
-		return errRemovesOffline(l.path, t.inImage)
+	case mayNeedNetwork && p.result.Connecting == sandboxinit.FailedConnection,
+		isOffline && p.result.Connecting == sandboxinit.RefusedSocket:
+		return errRemovesOffline(l.path, takesFilter)
 	case l.stored != "" && (isSaved || t.isFilter):
 		return nil
 	case l.stored != "":
@@ -150,7 +153,7 @@ func (p *Process) checkLoss() error {
 	case isSaved && l.suspect != "":
 		return errLosesInput(l.path, l.suspect)
 	case isOffline && p.result.Connecting == sandboxinit.UnknownAttempt:
-		return errRemovesUnwatched(l.path, t.inImage)
+		return errRemovesUnwatched(l.path, takesFilter)
 	}
 	return nil
 }

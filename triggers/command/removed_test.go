@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
 	"github.com/wakefs/wakefs/triggers/internal/testhost"
 	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
 // sourcelessHost gives results no permissions, so their sources may be gone.
@@ -129,6 +131,28 @@ func TestCallThatIsKeptFromTheNetworkKeepsItsFile(t *testing.T) {
 
 		if _, _, err := w.run(spec); !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("%s, loopback %v: %v", tt.python, tt.loopback, err)
+		}
+	}
+}
+
+func TestCallThatReachesOnlyOneOfItsServersKeepsItsFile(t *testing.T) {
+	t.Parallel()
+	const ok, offline = "<nil>", "kept it from the network"
+	for second, want := range map[string]string{
+		`socket(AF_INET6)`:                       ok,
+		`getaddrinfo("erp.example", 80)`:         offline,
+		`create_connection(("192.0.2.1", 80))`:   offline,
+		`create_connection(("localhost", 9000))`: offline,
+	} {
+		w := newWorld(t, map[string]string{"/in/a": "text"})
+		w.launcher.Policy.Loopback, w.call.Dial = true, w.Host.Dial
+		w.Host.Accept = func(p *waketest.Peer) { _, _ = io.CopyN(p, p, 1) }
+		const first = `s = create_connection(("chat.example", 8080)); s.send(b"x"); s.recv(1); `
+		spec := w.handling("wc /in/a; python3 -c 'from socket import *; "+first+second+"' 2>/dev/null; rm /in/a", "/in/a")
+		spec.TCP = []string{"chat.example:8080"}
+
+		if _, _, err := w.run(spec); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v", second, err)
 		}
 	}
 }

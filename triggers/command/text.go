@@ -150,18 +150,18 @@ func errRemovesInput(input string) error {
 		"If it is meant to delete files, %s --filter", input, repeatNew)
 }
 
-func errRemovesOffline(input string, inImage bool) error {
+func errRemovesOffline(input string, takesFilter bool) error {
 	return permanentf("it removes %q after the sandbox has kept it from the network, so the file stays%s. %s",
-		input, networkAdvice(true), offlineAdvice(inImage))
+		input, networkAdvice(true), offlineAdvice(takesFilter))
 }
 
-func errRemovesUnwatched(input string, inImage bool) error {
+func errRemovesUnwatched(input string, takesFilter bool) error {
 	return permanentf("it removes %q, and the kernel does not tell this node whether it has tried to send the file "+
-		"to a server, so the file stays. %s", input, offlineAdvice(inImage))
+		"to a server, so the file stays. %s", input, offlineAdvice(takesFilter))
 }
 
-func offlineAdvice(inImage bool) string {
-	return "If it needs no network, " + repeatNew + choose(inImage, " --filter", " --without-network")
+func offlineAdvice(takesFilter bool) string {
+	return "If it sends the file nowhere else, " + repeatNew + choose(takesFilter, " --filter", " --without-network")
 }
 
 // errUnsentInput is not permanent, so that the call waits for the server.

@@ -12,32 +12,36 @@ type Attempt uint8
 
 // The attempts.
 const (
-	NoAttempt      Attempt = iota
-	FailedAttempt          // a socket was refused, or a connection led nowhere
-	UnknownAttempt         // the kernel does not report refused sockets, or hides its counters
+	NoAttempt        Attempt = iota
+	RefusedSocket            // it may only have probed what the machine has
+	FailedConnection         // it had TCP, and a name or a connection led nowhere
+	UnknownAttempt           // the kernel does not report refused sockets, or hides its counters
 )
 
 // attemptToConnect is called once after each job. A sandbox with TCP runs only one job, so its
 // counters are those of that job.
-func (s *supervisor) attemptToConnect() Attempt {
+func (s *supervisor) attemptToConnect(n *Network) Attempt {
+	refusedIPv4, refusedIPv6 := s.refusedIPv4.Swap(false), s.refusedIPv6.Swap(false)
+	if s.hasTCP {
+		text, err := os.ReadFile("/proc/net/snmp")
+		if err != nil {
+			return UnknownAttempt
+		}
+
+		// A program that waits for a server of its own fails to connect at first, but then succeeds.
+		// The search for an unknown name ends with a refused socket for UDP.
+		isCounted := countersAboveZero(string(text))
+		hasOwnServer := isCounted["Tcp:PassiveOpens"] && len(n.Listeners) == 0
+		if refusedIPv4 || isCounted["Ip:OutNoRoutes"] || isCounted["Tcp:AttemptFails"] && !hasOwnServer {
+			return FailedConnection
+		}
+	}
+
 	switch {
-	case s.hasRefusedSocket.Swap(false):
-		return FailedAttempt
+	case refusedIPv4 || refusedIPv6:
+		return RefusedSocket
 	case !s.isListening:
 		return UnknownAttempt
-	case !s.hasTCP:
-		return NoAttempt
-	}
-
-	text, err := os.ReadFile("/proc/net/snmp")
-	if err != nil {
-		return UnknownAttempt
-	}
-
-	// A program that waits for a server of its own fails to connect at first, but then succeeds.
-	isCounted := countersAboveZero(string(text))
-	if isCounted["Ip:OutNoRoutes"] || isCounted["Tcp:AttemptFails"] && !isCounted["Tcp:PassiveOpens"] {
-		return FailedAttempt
 	}
 	return NoAttempt
 }

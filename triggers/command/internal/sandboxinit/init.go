@@ -96,7 +96,7 @@ func (r *runner) serve() bool {
 
 	result := r.traits
 	result.fail(r.run(fds[0], fds[1:], &result))
-	result.Done, result.CPU, result.Connecting = true, r.cpu(), r.calls.attemptToConnect()
+	result.Done, result.CPU, result.Connecting = true, r.cpu(), r.calls.attemptToConnect(&r.plan.Network)
 	return result.send() == nil
 }
 

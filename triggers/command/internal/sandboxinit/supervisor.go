@@ -14,7 +14,8 @@ import (
 // seccomp_unotify(2). Only calls that would fail anyway are passed, so no others can meet EINTR.
 type supervisor struct {
 	hasTCP, isListening bool
-	hasRefusedSocket    atomic.Bool // an internet socket, since the last call of attemptToConnect
+	// These are set by a refused socket, until the next call of attemptToConnect.
+	refusedIPv4, refusedIPv6 atomic.Bool
 }
 
 // install installs the filter on the calling thread. Linux allows a thread one listener, so below
@@ -71,6 +72,11 @@ func (s *supervisor) handle(n *notification) unix.Errno {
 		return result
 	}
 
-	s.hasRefusedSocket.Store(true)
-	return socketError(s.hasTCP, uint32(n.args[0]))
+	family := uint32(n.args[0])
+	if family == unix.AF_INET {
+		s.refusedIPv4.Store(true)
+	} else {
+		s.refusedIPv6.Store(true)
+	}
+	return socketError(s.hasTCP, family)
 }
