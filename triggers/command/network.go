@@ -16,8 +16,8 @@ var (
 	namesAfter = netip.MustParseAddr("127.255.0.0")
 )
 
-// planNetwork returns the network for canonical destinations. Programs have no IPv6, so they reach
-// such a destination only by a name.
+// planNetwork returns the network for canonical destinations. Programs reach one with an IPv6
+// address only by a name.
 func planNetwork(loopback bool, destinations []string) sandboxinit.Network {
 	n := sandboxinit.Network{Loopback: loopback || len(destinations) > 0}
 	addresses := map[string]netip.Addr{"localhost": localhost}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -178,8 +179,52 @@ func TestNetworkLoopback(t *testing.T) {
 	w.refused(loopback("dial", "tcp", encode(machine.Addr().String())))
 	w.ok(loopback("socket", fmt.Sprint(unix.AF_UNIX, unix.SOCK_DGRAM, 0)))
 	w.ok(loopback("socket", fmt.Sprint(unix.AF_INET, unix.SOCK_STREAM, unix.IPPROTO_TCP)))
-	w.refused(loopback("socket", fmt.Sprint(unix.AF_INET, unix.SOCK_DGRAM, 0)))
-	w.refused(loopback("socket", fmt.Sprint(unix.AF_INET, unix.SOCK_STREAM, unix.IPPROTO_MPTCP)))
-	w.refused(loopback("socket", fmt.Sprint(unix.AF_INET6, unix.SOCK_STREAM, 0)))
+	w.ok(loopback("socket", fmt.Sprint(unix.AF_INET, unix.SOCK_DGRAM, 0)))
+	for _, family := range []int{unix.AF_INET, unix.AF_INET6} {
+		w.refused(act("socket", fmt.Sprint(family, unix.SOCK_DGRAM, 0)))
+		w.refused(loopback("socket", fmt.Sprint(family, unix.SOCK_STREAM, unix.IPPROTO_MPTCP)))
+		w.refused(loopback("socket", fmt.Sprint(family, unix.SOCK_DGRAM, unix.IPPROTO_UDPLITE)))
+		w.refused(loopback("socket", fmt.Sprint(family, unix.SOCK_DGRAM, unix.IPPROTO_ICMP)))
+		w.refused(loopback("socket", fmt.Sprint(family, unix.SOCK_SEQPACKET, 0)))
+	}
 	w.refused(loopback("socket", fmt.Sprint(unix.AF_NETLINK, unix.SOCK_RAW, 0)))
+}
+
+// hasIPv6 reports whether the machine has it, and so a sandbox with a network.
+func hasIPv6() bool {
+	out, err := os.ReadFile("/proc/net/if_inet6")
+	return err == nil && len(out) > 0
+}
+
+// The sockets of a sandbox are in its own namespace, so none reaches a server on the machine.
+func TestNetworkKeepsEveryProtocolInside(t *testing.T) {
+	t.Parallel()
+	hosts := []string{"127.0.0.1"}
+	if hasIPv6() {
+		hosts = append(hosts, "::1")
+	}
+	for _, host := range hosts {
+		streams, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer streams.Close()
+		packets, err := net.ListenPacket("udp", net.JoinHostPort(host, "0"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer packets.Close()
+
+		// The kernel of the sandbox answers that nothing listens.
+		const refused = `import sys; from socket import *
+for kind, port in (SOCK_STREAM, %d), (SOCK_DGRAM, %d):
+    s = socket(AF_INET6 if ":" in "%[3]s" else AF_INET, kind)
+    try: s.connect(("%[3]s", port)); s.send(b"x"); s.send(b"x"); s.recv(1, MSG_DONTWAIT)
+    except ConnectionRefusedError: continue
+    sys.exit(1)`
+		w := networkWorld(t, nil)
+		spec := w.commandLine("", "python3 -c '"+fmt.Sprintf(refused, streams.Addr().(*net.TCPAddr).Port, packets.LocalAddr().(*net.UDPAddr).Port, host)+"'")
+		spec.Loopback = true
+		w.ok(spec)
+	}
 }

@@ -134,13 +134,11 @@ func (p *Process) checkLoss() error {
 	isSent := p.relay.hasSent.Load() || p.hasPrinted && t.savesOutput
 	isSaved := l.hasResult || l.wasRead && isSent
 	mayNeedNetwork := !t.isFilter && !slices.Contains(t.Without, terminal.Network)
-	isOffline := mayNeedNetwork && !p.relay.hasSent.Load()
 	takesFilter := t.inImage || len(p.plan.Network.Listeners) > 0 // in place of --without-network
 	switch {
 	case p.relay.hasMissed.Load() && !p.relay.hasSent.Load():
 		return errUnsentInput(l.path)
-	case mayNeedNetwork && p.result.Connecting == sandboxinit.FailedConnection,
-		isOffline && p.result.Connecting == sandboxinit.RefusedSocket:
+	case mayNeedNetwork && p.result.Connecting == sandboxinit.FailedAttempt:
 		return errRemovesOffline(l.path, takesFilter)
 	case l.stored != "" && (isSaved || t.isFilter):
 		return nil
@@ -152,7 +150,7 @@ func (p *Process) checkLoss() error {
 		return errRemovesInput(l.path)
 	case isSaved && l.suspect != "":
 		return errLosesInput(l.path, l.suspect)
-	case isOffline && p.result.Connecting == sandboxinit.UnknownAttempt:
+	case mayNeedNetwork && p.result.Connecting == sandboxinit.UnknownAttempt:
 		return errRemovesUnwatched(l.path, takesFilter)
 	}
 	return nil

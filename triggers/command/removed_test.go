@@ -1,10 +1,12 @@
 package command
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -116,7 +118,8 @@ func TestCallThatIsKeptFromTheNetworkKeepsItsFile(t *testing.T) {
 		{`getaddrinfo("erp.example", 80)`, "", false, offline},
 		{`socket()`, `without "network"`, false, ok},
 		{`socket()`, "", true, ok},
-		{`socket(AF_INET, SOCK_DGRAM)`, "", true, offline},
+		{`socket(AF_INET, SOCK_DGRAM).sendto(b"x", ("192.0.2.1", 69))`, "", true, offline},
+		{`socket(AF_INET, SOCK_STREAM, IPPROTO_SCTP)`, "", true, offline},
 		{`getaddrinfo("erp.example", 80)`, "", true, offline},
 		{`create_connection(("192.0.2.1", 80))`, "", true, offline},
 		{`create_connection(("localhost", 8080))`, "", true, offline},
@@ -138,11 +141,18 @@ func TestCallThatIsKeptFromTheNetworkKeepsItsFile(t *testing.T) {
 func TestCallThatReachesOnlyOneOfItsServersKeepsItsFile(t *testing.T) {
 	t.Parallel()
 	const ok, offline = "<nil>", "kept it from the network"
+	withIPv6 := ok // an upload fails in the terminal too
+	if hasIPv6() {
+		withIPv6 = offline
+	}
 	for second, want := range map[string]string{
-		`socket(AF_INET6)`:                       ok,
-		`getaddrinfo("erp.example", 80)`:         offline,
-		`create_connection(("192.0.2.1", 80))`:   offline,
-		`create_connection(("localhost", 9000))`: offline,
+		`socket(AF_INET6).bind(("::1", 0)); socket(AF_INET6, SOCK_DGRAM)`: ok,
+		`create_connection(("2001:db8::1", 80))`:                          withIPv6,
+		`create_connection(("::1", 9000))`:                                withIPv6,
+		`socket(AF_INET6, SOCK_DGRAM).sendto(b"x", ("2001:db8::1", 69))`:  withIPv6,
+		`getaddrinfo("erp.example", 80)`:                                  offline,
+		`create_connection(("192.0.2.1", 80))`:                            offline,
+		`create_connection(("localhost", 9000))`:                          offline,
 	} {
 		w := newWorld(t, map[string]string{"/in/a": "text"})
 		w.launcher.Policy.Loopback, w.call.Dial = true, w.Host.Dial
@@ -154,6 +164,24 @@ func TestCallThatReachesOnlyOneOfItsServersKeepsItsFile(t *testing.T) {
 		if _, _, err := w.run(spec); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v", second, err)
 		}
+	}
+}
+
+// curl probes IPv6, and tries both addresses of localhost.
+func TestUploadWithCurlMayRemoveItsFile(t *testing.T) {
+	t.Parallel()
+	for _, server := range []string{"localhost:8080", "erp.example:8080"} {
+		w := newWorld(t, map[string]string{"/in/a": "text\n"})
+		w.launcher.Policy.Loopback, w.call.Dial = true, w.Host.Dial
+		w.Host.Accept = func(p *waketest.Peer) {
+			if request, err := http.ReadRequest(bufio.NewReader(p)); err == nil {
+				_, _ = io.Copy(io.Discard, request.Body)
+				_, _ = io.WriteString(p, "HTTP/1.1 204 No Content\r\n\r\n")
+			}
+		}
+		spec := w.handling("curl -fsS -H Expect: -T /in/a http://"+server+"/ || exit; rm /in/a", "/in/a")
+		spec.TCP = []string{server}
+		w.ok(spec)
 	}
 }
 

@@ -17,8 +17,8 @@ func checkRefusals([]string) (err error) {
 	}
 	_, got := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW, unix.NETLINK_ROUTE)
 	expect("netlink", got, unix.EOPNOTSUPP)
-	_, got = unix.Socket(unix.AF_INET6, unix.SOCK_STREAM, 0)
-	expect("IPv6", got, unix.EAFNOSUPPORT)
+	_, got = unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM, 0)
+	expect("packets", got, unix.EAFNOSUPPORT)
 	_, got = unix.MemfdCreate("x", 0)
 	expect("memfd_create", got, unix.ENOSYS)
 	expect("unshare", unix.Unshare(0), unix.EPERM)

@@ -67,7 +67,7 @@ func (r *runner) build() (err error) {
 	if r.view, err = buildRoot(&r.plan, &r.traits); err != nil {
 		return err
 	}
-	if err := r.plan.Network.build(); err != nil {
+	if r.calls.families, err = r.plan.Network.build(); err != nil {
 		return err
 	}
 	if r.traits.Landlock, err = dropPrivileges(&r.plan, &r.calls); err != nil {

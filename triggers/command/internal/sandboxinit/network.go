@@ -3,6 +3,7 @@ package sandboxinit
 import (
 	"errors"
 	"fmt"
+	"os"
 
 	"golang.org/x/sys/unix"
 )
@@ -25,14 +26,15 @@ type Listener struct {
 	Port        int
 }
 
-// build raises the loopback interface, and passes the listening sockets to the node.
-func (n *Network) build() error {
+// build raises the loopback interface, and passes the listening sockets to the node. It returns the
+// address families that programs may use.
+func (n *Network) build() (families []uint32, err error) {
 	if !n.Loopback {
-		return nil
+		return nil, nil
 	}
 	control, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return fmt.Errorf("create a socket: %w", err)
+		return nil, fmt.Errorf("create a socket: %w", err)
 	}
 	defer unix.Close(control)
 	var s steps
@@ -41,15 +43,27 @@ func (n *Network) build() error {
 		request.SetUint16(unix.IFF_UP)
 		return unix.IoctlIfreq(control, unix.SIOCSIFFLAGS, request)
 	})
+
+	// Asking for a socket would make the kernel load IPv6.
+	families = []uint32{unix.AF_INET}
+	addresses, _ := os.ReadFile("/proc/net/if_inet6") // a kernel without IPv6 lacks the file
+	hasIPv6 := len(addresses) > 0
+	if hasIPv6 {
+		families = append(families, unix.AF_INET6)
+	}
+
 	added := map[[4]byte]bool{}
 	for i, l := range n.Listeners {
 		if isLoopback := l.Address[0] == 127; !isLoopback && !added[l.Address] {
 			added[l.Address] = true
 			s.do("add the address of "+l.Destination, func() error { return addAddress(control, i, l.Address) })
 		}
-		s.do("listen for "+l.Destination, l.listen)
+		s.do("listen for "+l.Destination, func() error { return l.listen(unix.AF_INET, &unix.SockaddrInet4{Addr: l.Address, Port: l.Port}) })
+		if hasIPv6 && l.Address == [4]byte{127, 0, 0, 1} { // curl tries ::1 first for localhost
+			s.do("listen for "+l.Destination, func() error { return l.listen(unix.AF_INET6, &unix.SockaddrInet6{Addr: [16]byte{15: 1}, Port: l.Port}) })
+		}
 	}
-	return s.err
+	return families, s.err
 }
 
 // addAddress gives the loopback interface another address, under a numbered label.
@@ -64,13 +78,13 @@ func addAddress(control, label int, address [4]byte) error {
 // backlog is how many connections the kernel holds until the node accepts them.
 const backlog = 64
 
-func (l Listener) listen() error {
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+func (l Listener) listen(family int, at unix.Sockaddr) error {
+	fd, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}
 	defer unix.Close(fd)
-	if err := unix.Bind(fd, &unix.SockaddrInet4{Addr: l.Address, Port: l.Port}); err != nil {
+	if err := unix.Bind(fd, at); err != nil {
 		return err
 	}
 	if err := unix.Listen(fd, backlog); err != nil {

@@ -109,7 +109,7 @@ func buildRoot(p *Plan, lacks *Message) (view uint64, err error) {
 	}
 	b.do("create "+PythonGuard, func() error { return os.Mkdir(newRoot+PythonGuard, 0o755) })
 	if p.Network.Loopback {
-		// There is no DNS, but the refused socket shows that a program has looked for another server.
+		// There is no DNS, but a failed query shows that a program has looked for another server.
 		files["/etc/nsswitch.conf"] = "hosts: files dns\n"
 	}
 	for name, text := range files {

@@ -111,17 +111,9 @@ func containerRules(p *Plan) (rules []bpf.Instruction) {
 		confine.LoadNumber())
 }
 
-// socketError returns the error for an internet socket that a program may not have.
-func socketError(tcp bool, family uint32) unix.Errno {
-	if tcp && family == unix.AF_INET {
-		return unix.EPROTONOSUPPORT
-	}
-	return unix.EAFNOSUPPORT
-}
-
-// filter returns the seccomp program. It allows Unix sockets, and TCP over IPv4 if tcp is set. It
-// leaves the refusal of other internet sockets to the supervisor, if there is one.
-func filter(tcp, isSupervised bool) []bpf.Instruction {
+// filter returns the seccomp program. It allows Unix sockets, and TCP and UDP in the families of
+// the sandbox's network. If it is supervised, it passes on the calls for other internet sockets.
+func filter(families []uint32, isSupervised bool) []bpf.Instruction {
 	allow := bpf.RetConstant{Val: unix.SECCOMP_RET_ALLOW}
 	fail := func(e unix.Errno) bpf.Instruction { return bpf.RetConstant{Val: unix.SECCOMP_RET_ERRNO | uint32(e)} }
 	var program []bpf.Instruction
@@ -131,36 +123,39 @@ func filter(tcp, isSupervised bool) []bpf.Instruction {
 			confine.LoadArgument(0),
 			bpf.JumpIf{Cond: test, Val: value, SkipFalse: 1}, allow, fail(otherwise))
 	}
-	refuseSocket := func(family uint32) bpf.Instruction {
-		if isSupervised {
-			return bpf.RetConstant{Val: unix.SECCOMP_RET_USER_NOTIF}
-		}
-		return fail(socketError(tcp, family))
-	}
-	if tcp {
-		// Any other type or protocol could make the kernel load a module.
+	// ifFamily adds rules for the sockets of a family, which must end with a verdict.
+	ifFamily := func(family uint32, rules ...bpf.Instruction) {
 		program = append(program,
-			bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.SYS_SOCKET, SkipFalse: 11},
+			bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.SYS_SOCKET, SkipFalse: uint8(len(rules) + 3)},
 			confine.LoadArgument(0),
-			bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.AF_INET, SkipFalse: 8},
+			bpf.JumpIf{Cond: bpf.JumpEqual, Val: family, SkipFalse: uint8(len(rules))})
+		program = append(append(program, rules...), confine.LoadNumber())
+	}
+	allowKind := func(kind, protocol uint32) []bpf.Instruction {
+		return []bpf.Instruction{
 			confine.LoadArgument(1),
 			bpf.ALUOpConstant{Op: bpf.ALUOpAnd, Val: ^uint32(unix.SOCK_NONBLOCK | unix.SOCK_CLOEXEC)},
-			bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.SOCK_STREAM, SkipFalse: 4},
+			bpf.JumpIf{Cond: bpf.JumpEqual, Val: kind, SkipFalse: 4},
 			confine.LoadArgument(2),
 			bpf.JumpIf{Cond: bpf.JumpEqual, Val: 0, SkipTrue: 1},
-			bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.IPPROTO_TCP, SkipFalse: 1},
-			allow, refuseSocket(unix.AF_INET),
-			confine.LoadNumber())
+			bpf.JumpIf{Cond: bpf.JumpEqual, Val: protocol, SkipFalse: 1},
+			allow,
+		}
+	}
+	for _, family := range []uint32{unix.AF_INET, unix.AF_INET6} {
+		var rules []bpf.Instruction
+		if slices.Contains(families, family) { // any other kind could make the kernel load a module
+			rules = slices.Concat(allowKind(unix.SOCK_STREAM, unix.IPPROTO_TCP), allowKind(unix.SOCK_DGRAM, unix.IPPROTO_UDP))
+		}
+		refusal := fail(socketError(families, family))
+		if lacksOnlyIPv6 := rules == nil && len(families) > 0; isSupervised && !lacksOnlyIPv6 {
+			refusal = bpf.RetConstant{Val: unix.SECCOMP_RET_USER_NOTIF}
+		}
+		ifFamily(family, append(rules, refusal)...)
 	}
 	// Without netlink, getifaddrs fails. ZeroMQ aborts unless the error is one that it knows from
 	// other sandboxes.
-	program = append(program,
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.SYS_SOCKET, SkipFalse: 8},
-		confine.LoadArgument(0),
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.AF_NETLINK, SkipFalse: 1}, fail(unix.EOPNOTSUPP),
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.AF_INET, SkipFalse: 1}, refuseSocket(unix.AF_INET),
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.AF_INET6, SkipFalse: 1}, refuseSocket(unix.AF_INET6),
-		confine.LoadNumber())
+	ifFamily(unix.AF_NETLINK, fail(unix.EOPNOTSUPP))
 	answer := func(call uint32, e unix.Errno) {
 		program = append(program, bpf.JumpIf{Cond: bpf.JumpEqual, Val: call, SkipFalse: 1}, fail(e))
 	}
@@ -179,4 +174,12 @@ func filter(tcp, isSupervised bool) []bpf.Instruction {
 		program = append(program, bpf.JumpIf{Cond: bpf.JumpEqual, Val: call, SkipTrue: uint8(len(calls) - i)})
 	}
 	return append(program, fail(unix.ENOSYS), allow)
+}
+
+// socketError returns the error for an internet socket that a program may not have.
+func socketError(families []uint32, family uint32) unix.Errno {
+	if slices.Contains(families, family) {
+		return unix.EPROTONOSUPPORT
+	}
+	return unix.EAFNOSUPPORT
 }

@@ -13,23 +13,22 @@ import (
 // A supervisor handles the system calls that the filter passes to the init process, as in
 // seccomp_unotify(2). Only calls that would fail anyway are passed, so no others can meet EINTR.
 type supervisor struct {
-	hasTCP, isListening bool
-	// These are set by a refused socket, until the next call of attemptToConnect.
-	refusedIPv4, refusedIPv6 atomic.Bool
+	families         []uint32 // see Network.build
+	isListening      bool
+	hasRefusedSocket atomic.Bool // until the next call of attemptToConnect
 }
 
 // install installs the filter on the calling thread. Linux allows a thread one listener, so below
 // another, as on WSL 2, the kernel fails those calls by itself.
 func (s *supervisor) install(p *Plan) error {
-	s.hasTCP = p.Network.Loopback
 	first := containerRules(p)
 	if p.UserNS && p.Image == nil {
 		first = chownRules(uint32(p.UID))
 	}
 
-	listener, err := confine.Listen(slices.Concat(first, filter(s.hasTCP, true)))
+	listener, err := confine.Listen(slices.Concat(first, filter(s.families, true)))
 	if err != nil {
-		return confine.Seccomp(slices.Concat(containerRules(p), filter(s.hasTCP, false)), 0)
+		return confine.Seccomp(slices.Concat(containerRules(p), filter(s.families, false)), 0)
 	}
 	s.isListening = true
 	go s.serve(listener)
@@ -72,11 +71,6 @@ func (s *supervisor) handle(n *notification) unix.Errno {
 		return result
 	}
 
-	family := uint32(n.args[0])
-	if family == unix.AF_INET {
-		s.refusedIPv4.Store(true)
-	} else {
-		s.refusedIPv6.Store(true)
-	}
-	return socketError(s.hasTCP, family)
+	s.hasRefusedSocket.Store(true)
+	return socketError(s.families, uint32(n.args[0]))
 }
