@@ -626,6 +626,9 @@ func (u *txUndo) takeBack(h *Hold, list []reversal) error {
 		}
 		path := s.Path
 		err := u.stepBack(s)
+		if fs.KindOf(err) == fs.KindExists {
+			err = u.stepBackBeside(s, err)
+		}
 		if s.Kind == StepMove && fs.KindOf(err) == fs.KindExists {
 			path = s.OldPath
 		}

@@ -246,6 +246,24 @@ func TestOverwrittenVersionNeedsAPerson(t *testing.T) {
 	}
 }
 
+func TestNamesakesReturnSideBySide(t *testing.T) {
+	for _, take := range []string{"mv /in/a.x.y /out/DAY", "rm /in/a.x.y", "mv /in/a.x.y /out/a"} {
+		o := newOffice(t, fs.EventArrive|fs.EventReady)
+		for _, day := range []string{"1", "2", "3"} {
+			o.play(strings.ReplaceAll("write /in/a.x.y DAY; bad: write /out/ledger DAY, "+take, "DAY", day))
+		}
+		before := o.states()
+
+		redo := undoBad
+		redo.Redo = true
+		o.undo(undoBad)
+		expect(t, take+": the states", o.states(), "a-1.x.y:missing a-2.x.y:missing a.x.y:missing")
+		o.undo(redo)
+		expect(t, take+": the states after a redo", o.states(), before)
+		expect(t, take, o.again(nil), "/in/a-1.x.y /in/a-2.x.y /in/a.x.y")
+	}
+}
+
 func TestPlainUndoLeavesALetterUntilItsRedo(t *testing.T) {
 	const booked = "write /in/a 1; bad: write /out/r 1; "
 	for script, want := range map[string]int{
