@@ -692,6 +692,18 @@ func TestDeletedSourceIsLeftOutOrCleanedUp(t *testing.T) {
 			units: "marker", moves: true, earlier: []string{"12"}, waits: true, want: "3", accepted: "32",
 			act: func(s *stage) { send(s, "1", "2"); send(s, "3") },
 		},
+		"the calls clean up, and fewer parts follow a failure": {
+			units: "marker", moves: true, waits: true, want: "3", accepted: "32",
+			act: func(s *stage) { send(s, "bad", "2"); send(s, "3") },
+		},
+		"the calls clean up, and the sender removes the marker first": {
+			units: "marker", moves: true, waits: true, want: "3",
+			act: func(s *stage) { send(s, "bad", "2"); s.remove(marker); send(s, "3") },
+		},
+		"the calls clean up, and the marker is written twice": {
+			units: "marker", moves: true, earlier: []string{"12"}, want: "12",
+			act: func(s *stage) { send(s, "1", "2"); s.Write(marker, "again") },
+		},
 		"the calls clean up, and all parts come": {
 			units: "marker", moves: true, earlier: []string{"12"}, want: "34",
 			act: func(s *stage) { send(s, "1", "2"); send(s, "3", "4") },

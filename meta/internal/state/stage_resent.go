@@ -9,7 +9,7 @@ import (
 // Someone who deletes a source may clean up, or may leave it out of the delivery. Nothing tells
 // which, so a unit's call reads the result of a source that is gone only in these cases:
 //
-//   - a call has taken the source away, and no earlier marker has had that result;
+//   - a call has taken the source away, and no marker has ended its delivery (unit_deliveries.go);
 //   - a call for the unit has had the result, and the delivery has not come again; or
 //   - a person has dismissed the unit's folder since its last call.
 //
@@ -17,8 +17,8 @@ import (
 // folder of results also grows after a pause in one delivery. So for such a folder, one of the
 // files that it had must have been made from a new source.
 
-// readUnitRecords sets unitSources.seen and accepted, from the entries of a quiet folder, or those
-// of noteMarkerName and noteDismissed.
+// readUnitRecords sets unitSources.seen, accepted and ended, from the entries of a quiet folder, or
+// those of noteMarkerName, noteDismissed and noteDeliveredMarker.
 func (s *stageSearch) readUnitRecords() error {
 	var l stats
 	var list outcomes
@@ -31,7 +31,7 @@ func (s *stageSearch) readUnitRecords() error {
 	}
 
 	u := s.sources
-	u.seen, u.accepted = 0, 0
+	u.seen, u.accepted, u.ended = 0, 0, list.delivery(l.id).madeBy
 	for _, o := range list {
 		switch {
 		case o.ledger == l.id && o.marks&markDismissed == 0, o.ledger == l.id.parts() && o.sentTo != "":
@@ -88,7 +88,7 @@ func (s *stageSearch) isLeftOut(n *inode, made *fs.Origin, a *fs.Ancestor) (bool
 	if isNew, err := s.isNewFolder(folder, n, wasSeen || isPart && u.hasMarker); isNew || err != nil {
 		return isNew, err
 	}
-	if isPart && u.hasMarker && wasSeen && u.hasNews {
+	if isPart && u.hasMarker && made.Invocation < u.ended {
 		return true, nil
 	}
 

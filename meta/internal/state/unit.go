@@ -55,7 +55,7 @@ func (ev *txEvents) offerAsPart(w *subscriber, e *event) error {
 	}
 
 	ev.noteNearMiss(w, e.path)
-	return ev.offerAsMate(w, e)
+	return orElse(ev.noteDeliveredPart(w, e), ev.offerAsMate(w, e))
 }
 
 // isOwn reports whether the Tx is a call of the trigger or its redo, or expands a folder that one

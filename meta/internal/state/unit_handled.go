@@ -40,12 +40,16 @@ func (ev *txEvents) noteHandled(w *subscriber, folder string, ino fs.Ino, number
 	return nil
 }
 
-// noteMarker records that an invocation is queued, if it is for the marker of a handled folder. Its
+// noteMarker records that an invocation is queued, if it is for a marker. In a handled folder, its
 // call will see the parts that were late, however long it has to wait for other functions.
 func (ev *txEvents) noteMarker(w *subscriber, inv *fs.Invocation) error {
 	unit := w.ancestorOf(inv)
 	if unit.Reach != fs.ReachUnit || unit.Path == inv.Event.Path || !ev.revised() {
 		return nil
+	}
+
+	if err := ev.noteDeliveredMarker(w, inv, unit.Path); err != nil {
+		return err
 	}
 
 	h, found, err := ev.handled(w, unit.Path)
