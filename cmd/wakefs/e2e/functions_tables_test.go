@@ -206,15 +206,19 @@ func TestOpenLogLosesNoLine(t *testing.T) {
 
 func TestUndoBooksEachDailyFileAgain(t *testing.T) {
 	n := startNode(t)
-	n.inFolder(`mkdir mnt/in; echo 'echo "bad $(cat "$1")" >>"$2/ledger"' >row.sh
-		wakefs function new book --in /in --out /books --flat --done /handled -- sh row.sh {file} {out}
-		wakefs function install ./book --allow --yes
-		wakefs function history book | awk '/live/ {print $1}' >bad`)
+	install := func(word string) {
+		n.inFolder(`echo 'echo "` + word + ` $(cat "$1")" >>"$2/ledger"' >row.sh
+			wakefs function new book --in /in --out /books --flat --done /handled -- sh row.sh {file} {out}
+			wakefs function install ./book --allow --yes`)
+	}
+	install("bad")
+	n.inFolder(`mkdir -p mnt/in; wakefs function history book | awk '/live/ {print $1}' >version`)
 	n.eachThenWait("echo 1 >in/orders.csv", "echo 2 >in/orders.csv", "echo 3 >in/orders.csv")
 
-	n.inFolder(`sed -i s/bad/good/ row.sh; wakefs function install ./book --allow --yes
-		wakefs function undo book $(cat bad) --again; wakefs function wait`)
-	n.expect("books/ledger", "good 1\ngood 2\ngood 3\n")
+	install("good")
+	n.inFolder("wakefs function undo book $(cat version) --again; wakefs function wait")
+	n.script("sort mnt/books/ledger >mnt/rows") // files of different names have no order by default
+	n.expect("rows", "good 1\ngood 2\ngood 3\n")
 	n.exits(exitOK, "files book --check")
 	n.ok("fsck")
 }
