@@ -134,11 +134,12 @@ func (p *Process) checkLoss() error {
 	isSent := p.relay.hasSent.Load() || p.hasPrinted && t.savesOutput
 	isSaved := l.hasResult || l.wasRead && isSent
 	mayNeedNetwork := !t.isFilter && !slices.Contains(t.Without, terminal.Network)
-	takesFilter := t.inImage || len(p.plan.Network.Listeners) > 0 // in place of --without-network
+	hasFailedToConnect := p.result.Connecting == sandboxinit.FailedAttempt
+	takesFilter := !isSaved || t.inImage || len(p.plan.Network.Listeners) > 0 // in place of --without-network
 	switch {
 	case p.relay.hasMissed.Load() && !p.relay.hasSent.Load():
 		return errUnsentInput(l.path)
-	case mayNeedNetwork && p.result.Connecting == sandboxinit.FailedAttempt:
+	case hasFailedToConnect && (mayNeedNetwork || !isSaved && !t.isFilter):
 		return errRemovesOffline(l.path, takesFilter)
 	case l.stored != "" && (isSaved || t.isFilter):
 		return nil
