@@ -348,7 +348,10 @@ func (w *subscriber) wantsEachVersion(e *fs.Event) bool {
 func (t *txn) noteLossAtCall(inv fs.Invocation, atPath fs.Ino) error {
 	w, a := t.m.triggers.named(inv.Trigger), &inv.Announced
 	s, err := t.queue.stat(inv.Trigger)
-	if err != nil || w == nil || s == nil || s.isConverter(w) {
+	if err != nil || w == nil || s == nil {
+		return err
+	}
+	if err := t.noteLossOfUndone(s, &inv, atPath); err != nil || s.isConverter(w) {
 		return err
 	}
 

@@ -44,56 +44,6 @@ func (t *txn) recordUndone(h *Hold) error {
 	return err
 }
 
-// maxLettersOfRedo bounds the latest dead letters in which a redo looks for that of its undo.
-const maxLettersOfRedo = 4096
-
-// accountForReplaced gives the version of an undone call a dead letter if it has been overwritten,
-// and a redo drops that letter. The record of the file is that of its later version, so nothing
-// else can show that this version has no results.
-func (t *txn) accountForReplaced(trigger string, h *Hold, c *Call) error {
-	w, e := t.m.triggers.named(trigger), &c.Event
-	s, err := t.queue.stat(trigger)
-	if err != nil || w == nil || s == nil || !s.hasOnce || !IsAboutContent(e) || h.Letters != 0 {
-		return err
-	}
-	n, err := t.queue.fileOf(e)
-	if err != nil {
-		return err
-	}
-	_, atPath, err := entryAt(t.v, e.Path)
-	if err != nil || !hasLaterContent(n, atPath, h, e) {
-		return err
-	}
-
-	letter := fs.Invocation{ID: c.ID, Trigger: trigger, Event: Repeated(*e, false)}
-	letter.Announced = fs.Announced{Content: e.Version, Overwritten: e.Version, Tx: h.Num, Whole: true}
-	if h.UndoneBy == 0 {
-		id, err := t.findLostLetter(s, &letter, maxLettersOfRedo)
-		if id == 0 || h.cursor.last != 0 || err != nil {
-			return err
-		}
-		drop := &fs.Requeue{IDs: []fs.InvocationID{id}, Drop: true}
-		return orElse(t.forgetLoss(s, e.Ino, id), t.queue.requeue(drop, new(fs.OpResult)))
-	}
-
-	// The last step of an invocation stands for the others.
-	isQueued, err := exists(t.v, key1(nil, tagInvocation, c.ID))
-	isOwed := (!c.continued() || isQueued) && !isSelfCaused(&fs.Invocation{Trigger: trigger, Event: *e})
-	if err != nil || !isOwed || !(e.IsNamed() || w.matches(e.Type, e.Path) || w.selectsFile(e.Path)) {
-		return err
-	}
-
-	// The event's version is an upper bound for those that were announced.
-	announced := letter
-	announced.Announced.Content = 0
-	where, err := t.whereIsVersion(&announced)
-	if err != nil {
-		return err
-	}
-	letter.Error = "this version was overwritten, and an undo has taken back its call; " + where
-	return t.storeLoss(s, &letter, true)
-}
-
 // markInput is recordUndone for the file of one invocation.
 func (t *txn) markInput(trigger, version string, c *Call, undone bool) error {
 	mark := func(o *outcome) (changed bool) {

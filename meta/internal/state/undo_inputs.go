@@ -70,7 +70,7 @@ func (x *Inputs) Of(h *Hold, c *Call) (in InputNow, err error) {
 	}
 	n, err := getInode(x.r, e.Ino)
 	if err != nil || n.Nlink == 0 {
-		in.Replaced = hasLaterContent(nil, atPath, h, e)
+		in.Replaced = hasLaterContent(nil, atPath, h, e) || list.hasLetterFor(x.ledger.id, e)
 		return in, unlessNotFound(err)
 	}
 

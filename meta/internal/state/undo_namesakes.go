@@ -37,19 +37,26 @@ func (u *txUndo) stepBackBeside(s *Step, taken error) error {
 	// The number precedes all endings, so that the files of a pair keep one stem.
 	stem, _, _ := strings.Cut(former.name[1:], ".")
 	end := 1 + len(stem)
+	formerPath := *p
 	*p = below(dirOf(*p), fmt.Sprintf("%s-%d%s", former.name[:end], h.Calls[0].ID, former.name[end:]))
 	if err := u.stepBack(&beside); err != nil {
 		return err
 	}
 
-	// No later file has had that name, so the file's results replace none.
-	return u.editOutcomes(s.Ino, func(o *outcome) bool {
+	// No later file has had that name, so the results of the call's file replace none.
+	clearMark := func(o *outcome) bool {
 		wasSuperseded := o.ledger == stats.id && o.marks&markSuperseded != 0
 		if wasSuperseded {
 			o.marks &^= markSuperseded
 		}
 		return wasSuperseded
-	})
+	}
+	for i := 0; i < len(h.Calls) && err == nil; i++ {
+		if e := &h.Calls[i].Event; Within(e.Path, formerPath) {
+			err = u.editOutcomes(e.Ino, clearMark)
+		}
+	}
+	return err
 }
 
 // isRestoredByOwnUndo reports whether an earlier undo of a call of the same function has made an

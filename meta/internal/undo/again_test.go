@@ -264,6 +264,30 @@ func TestNamesakesReturnSideBySide(t *testing.T) {
 	}
 }
 
+func TestVersionThatIsOverwrittenAfterItsUndoNeedsAPerson(t *testing.T) {
+	for _, take := range []string{"", ", mv /in/a /out/a", ", rm /in/a"} {
+		for next, want := range map[string]int{
+			"write /in/a 2":                   1,
+			"write /out/t 2; mv /out/t /in/a": 1,
+			"rm /in/a; write /in/a 2":         1,
+			"write /in/b 2":                   0,
+			"mv /in/a /in/b":                  0,
+		} {
+			o := newOffice(t, fs.EventArrive|fs.EventReady)
+			o.play("write /in/a 1; bad: write /out/r 1" + take)
+			o.undo(undoBad)
+			o.play(next + "; good: write /out/r 2")
+			o.again(nil)
+
+			letters, err := state.DeadLetters(o.v, "f", 0, 10)
+			o.must(err)
+			if len(letters) != want {
+				t.Errorf("%s; %s: the letters are %+v", take, next, letters)
+			}
+		}
+	}
+}
+
 func TestPlainUndoLeavesALetterUntilItsRedo(t *testing.T) {
 	const booked = "write /in/a 1; bad: write /out/r 1; "
 	for script, want := range map[string]int{
