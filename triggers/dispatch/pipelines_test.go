@@ -684,12 +684,16 @@ func TestDeletedSourceIsLeftOutOrCleanedUp(t *testing.T) {
 			units: "results", earlier: []string{"12"}, want: "123",
 			act: func(s *stage) { send(s, "1", "2"); s.remove(a, b); s.Write(c, "3") },
 		},
-		"the calls clean up": {
-			units: "results", moves: true, earlier: []string{"12"}, want: "32",
-			act: func(s *stage) { send(s, "1", "2"); send(s, "3") },
+		"the calls clean up, and a further part comes": {
+			units: "results", moves: true, earlier: []string{"12"}, want: "123",
+			act: func(s *stage) { send(s, "1", "2"); s.Write(c, "3") },
+		},
+		"the calls clean up, and fewer parts follow a held delivery": {
+			units: "marker results sources", moves: true, waits: true, want: "34",
+			act: func(s *stage) { send(s, "1", "2", "bad"); s.Write(a, "3"); s.Write(c, "4"); send(s) },
 		},
 		"the calls clean up, and fewer parts come": {
-			units: "marker", moves: true, earlier: []string{"12"}, waits: true, want: "3", accepted: "32",
+			units: "marker results sources", moves: true, earlier: []string{"12"}, waits: true, want: "3", accepted: "32",
 			act: func(s *stage) { send(s, "1", "2"); send(s, "3") },
 		},
 		"the calls clean up, and fewer parts follow a failure": {
@@ -705,11 +709,11 @@ func TestDeletedSourceIsLeftOutOrCleanedUp(t *testing.T) {
 			act: func(s *stage) { send(s, "1", "2"); s.Write(marker, "again") },
 		},
 		"the calls clean up, and all parts come": {
-			units: "marker", moves: true, earlier: []string{"12"}, want: "34",
+			units: "marker results sources", moves: true, earlier: []string{"12"}, want: "34",
 			act: func(s *stage) { send(s, "1", "2"); send(s, "3", "4") },
 		},
 		"the calls clean up, and a failed part is corrected": {
-			units: "marker", moves: true, want: "12",
+			units: "marker results", moves: true, want: "12",
 			act: func(s *stage) { send(s, "bad", "2"); s.Write(a, "1") },
 		},
 		"a pass follows a cleanup": {

@@ -76,6 +76,7 @@ const (
 	markPart                           // this earlier version was a part of a unit, and not its head
 	markOutdated                       // see stage_outdated.go
 	markCleanedUp                      // another function has deleted the handled file
+	markBetween                        // see unit_deliveries.go
 )
 
 // A pathHash tells one name or folder from the few others that a file has had. It is never 0.

@@ -7,15 +7,13 @@ import (
 )
 
 // Someone who deletes a source may clean up, or may leave it out of the delivery. Nothing tells
-// which, so a unit's call reads the result of a source that is gone only in these cases:
+// which, so a unit's call reads the result of a source that is gone only until the delivery comes
+// again, and only if a call has taken the source away, or a call for the unit has had the result.
+// A person accepts all results for one call by dismissing the unit's folder.
 //
-//   - a call has taken the source away, and no marker has ended its delivery (unit_deliveries.go);
-//   - a call for the unit has had the result, and the delivery has not come again; or
-//   - a person has dismissed the unit's folder since its last call.
-//
-// A delivery has come again if the folder of its sources is new, or the unit has got a new part. A
-// folder of results also grows after a pause in one delivery. So for such a folder, one of the
-// files that it had must have been made from a new source.
+// A delivery has come again if the folder of its sources is new, or the unit has got a part after
+// its end (unit_deliveries.go). A folder of results also grows after a pause in one delivery. So for
+// such a folder, one of its files must have been replaced, from a source that came after the pause.
 
 // readUnitRecords sets unitSources.seen, accepted and ended, from the entries of a quiet folder, or
 // those of noteMarkerName, noteDismissed and noteDeliveredMarker.
@@ -46,10 +44,11 @@ func (s *stageSearch) readUnitRecords() error {
 	return err
 }
 
-// noteNews sets unitSources.hasNews and isRenewed by one file of the unit.
+// noteNews sets unitSources.hasNews and renewedAt by one file of the unit.
 func (s *stageSearch) noteNews(p string, n *inode) error {
 	u := s.sources
-	if u.seen == 0 || u.isRenewed {
+	isReplacement := n.Origin.Trigger != "" && (n.Overwritten != 0 || n.Replaces != 0 || n.Series != 0)
+	if !isReplacement && (u.seen == 0 || u.hasNews) {
 		return nil
 	}
 	named, err := s.namedAt(p)
@@ -58,14 +57,25 @@ func (s *stageSearch) noteNews(p string, n *inode) error {
 	}
 
 	isNew := true // not if a pass has made it again from the same first source
+	first := n.Origin.Invocation
 	err = s.eachSource(n, func(made *fs.Origin, now *inode) (bool, error) {
 		named, err := s.namedAt(made.Path)
-		isNew = now == nil || max(named, now.Edited) > u.seen
+		isNew, first = now == nil || max(named, now.Edited) > u.seen, made.Invocation
 		return true, err
 	})
 	u.hasNews = u.hasNews || isNew
-	u.isRenewed = isNew && n.Origin.Trigger != "" && (named <= u.seen || n.Series != 0)
-	return err
+	if !isNew || !isReplacement || err != nil {
+		return err
+	}
+
+	// A slow stage must not look like a pause of the sender.
+	arrived := n.Ctime
+	h, err := RecordOfCall(s.r, first)
+	if i := slices.IndexFunc(h.Calls, func(c Call) bool { return c.ID == first }); i >= 0 {
+		arrived = h.Calls[i].Event.Time
+	}
+	u.renewedAt = max(u.renewedAt, arrived)
+	return unlessNotFound(err)
 }
 
 // namedAt returns the Tx in which the file or folder at a path has got its name, or 0.
@@ -88,9 +98,11 @@ func (s *stageSearch) isLeftOut(n *inode, made *fs.Origin, a *fs.Ancestor) (bool
 	if isNew, err := s.isNewFolder(folder, n, wasSeen || isPart && u.hasMarker); isNew || err != nil {
 		return isNew, err
 	}
-	if isPart && u.hasMarker && made.Invocation < u.ended {
-		return true, nil
+	p, err := Path(s.r, n.Ino)
+	if err != nil {
+		return false, err
 	}
+	isSummedAsItIs := !isPart || !u.hasMarker && Within(p, s.folder)
 
 	var l stats
 	if _, err := load(s.r, keyString(nil, tagStats, a.Trigger), l.decode); err != nil {
@@ -104,14 +116,12 @@ func (s *stageSearch) isLeftOut(n *inode, made *fs.Origin, a *fs.Ancestor) (bool
 		return isRemade, err
 	}
 
-	p, err := Path(s.r, n.Ino)
-	if err != nil {
-		return false, err
+	if isSummedAsItIs && s.isRenewedAfter(n) || !isSummedAsItIs && made.Invocation < u.ended {
+		return true, nil
 	}
-	isSummedAsItIs := !isPart || !u.hasMarker && Within(p, s.folder)
-	hasComeAgain := u.isRenewed || u.hasNews && !isSummedAsItIs
+
 	isCleanedUp := func(o outcome) bool { return o.ledger == l.id && o.marks&(markTaken|markCleanedUp) != 0 }
-	if wasSeen && !hasComeAgain || !wasSeen && (u.isCommon(*a) || slices.ContainsFunc(list, isCleanedUp)) {
+	if wasSeen && (isSummedAsItIs || !u.hasNews) || !wasSeen && u.isCommon(*a) || slices.ContainsFunc(list, isCleanedUp) {
 		return false, nil
 	}
 
@@ -120,6 +130,13 @@ func (s *stageSearch) isLeftOut(n *inode, made *fs.Origin, a *fs.Ancestor) (bool
 		return !l.habit.consumes, err
 	}
 	return !x.isTakenByCall(), nil
+}
+
+// isRenewedAfter reports whether another result of the unit has been replaced, from a source that
+// came after the delivery of n had ended.
+func (s *stageSearch) isRenewedAfter(n *inode) bool {
+	u, w := s.sources, s.index.triggers.named(s.reader.Trigger)
+	return u.renewedAt != 0 && (n.Edited <= u.seen || n.Ctime+w.settle < u.renewedAt)
 }
 
 // isNewFolder reports whether a folder was made after the result n. Over S3, a cleanup removes the

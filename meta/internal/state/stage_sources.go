@@ -34,9 +34,9 @@ type unitSources struct {
 	// See stage_resent.go.
 	seen      fs.TxNum        // by the last call for the unit, or 0
 	accepted  fs.TxNum        // a person has accepted the results up to it since that call, or 0
-	ended     fs.InvocationID // the marker of the previous delivery, or 0
+	ended     fs.InvocationID // the events before it are of earlier deliveries
 	hasNews   bool            // a file has come since
-	isRenewed bool            // a result that was there has been made from a new source since
+	renewedAt int64           // ns; when the last source came that has replaced a result since, or 0
 
 	// Of the events that need no person, only those count that began before this invocation. Otherwise
 	// a busy inbox would hold up its folders of results for ever. 0: the next search sets it.

@@ -50,12 +50,12 @@ func (ev *txEvents) offerAsPart(w *subscriber, e *event) error {
 	if e.typ == fs.EventRemove {
 		return ev.prolongFolder(w, e.path)
 	}
-	if err := ev.stirFolder(w, e.path); err != nil {
+	if err := orElse(ev.noteDeliveredPart(w, e), ev.stirFolder(w, e.path)); err != nil {
 		return err
 	}
 
 	ev.noteNearMiss(w, e.path)
-	return orElse(ev.noteDeliveredPart(w, e), ev.offerAsMate(w, e))
+	return ev.offerAsMate(w, e)
 }
 
 // isOwn reports whether the Tx is a call of the trigger or its redo, or expands a folder that one

@@ -9,10 +9,15 @@ import (
 // A marker has ended a delivery if further parts and another marker have come since, whether or not
 // it has had a call. The sender may have removed the marker by then, so its folder has an entry:
 //
-//	call      the invocation of the last marker
-//	seen      the Tx of that marker
-//	markPart  a part has come since
-//	madeBy    the invocation of the marker that has ended the previous delivery, or 0
+//	call         the invocation of the last marker
+//	seen         the Tx of that marker
+//	markBetween  a part has come since
+//	madeBy       the invocation of the marker that has ended the previous delivery, or 0
+//
+// A quiet folder's delivery has ended if a part comes after the settle time. Its entry has:
+//
+//	markBetween  it has been quiet since the last part, although its arrival is settling again
+//	madeBy       the first invocation after the previous delivery, or 0
 //
 // Only stage_resent.go needs the entry, and only for results that record their origins.
 
@@ -47,7 +52,7 @@ func (ev *txEvents) editDelivery(w *subscriber, folder string, edit func(*outcom
 	return err
 }
 
-// isNewPart reports whether an event brings a part to the folder of a marker. The results of the
+// isNewPart reports whether an event brings a part to the folder of a unit. The results of the
 // work on its parts are none.
 func (ev *txEvents) isNewPart(w *subscriber, e *event, folder string) bool {
 	if e.typ != fs.EventArrive || !e.n.IsRegular() || !Within(e.path, folder) {
@@ -59,14 +64,14 @@ func (ev *txEvents) isNewPart(w *subscriber, e *event, folder string) bool {
 
 // noteDeliveredPart is for each file that arrives near the folders of a function.
 func (ev *txEvents) noteDeliveredPart(w *subscriber, e *event) error {
-	if !w.needsFolder {
-		return nil
+	if err := ev.noteEndOfQuiet(w, e); err != nil || !w.needsFolder {
+		return err
 	}
 
 	for _, folder := range w.headFoldersAbove(e.path) {
 		err := ev.editDelivery(w, folder, func(o *outcome) bool {
-			isFirst := o.call != 0 && o.seen != ev.num && o.marks&markPart == 0 && ev.isNewPart(w, e, folder)
-			o.marks |= markPart
+			isFirst := o.call != 0 && o.seen != ev.num && o.marks&markBetween == 0 && ev.isNewPart(w, e, folder)
+			o.marks |= markBetween
 			return isFirst
 		})
 		if err != nil {
@@ -74,6 +79,37 @@ func (ev *txEvents) noteDeliveredPart(w *subscriber, e *event) error {
 		}
 	}
 	return nil
+}
+
+// noteEndOfQuiet must precede the arrival of the quiet folder that a part causes.
+func (ev *txEvents) noteEndOfQuiet(w *subscriber, e *event) error {
+	folder, _ := w.quietFolderOf(e.path)
+	if folder == "" || len(ev.triggers.list) < 2 || !ev.isNewPart(w, e, folder) {
+		return nil
+	}
+	settling, err := ev.queue.settlingAt(w.name, folder)
+	if err != nil {
+		return err
+	}
+
+	before, err := GetCounters(ev.v.Base()) // the Tx may have queued the part for another function
+	return orElse(err, ev.editDelivery(w, folder, func(o *outcome) bool {
+		wasQuiet := settling == nil || settling.RetryAt <= ev.tx.Time || o.marks&markBetween != 0
+		o.madeBy, o.marks = before.NextInvocation, 0
+		return wasQuiet
+	}))
+}
+
+// noteProlonged is for the arrival of a quiet folder whose settle time is about to restart without
+// a new part, as when a writer has opened one. That arrival may have been waiting for a stage.
+func (ev *txEvents) noteProlonged(w *subscriber, waiting *fs.Invocation) error {
+	if waiting.RetryAt > ev.tx.Time || !waiting.Event.IsFolderArrival() {
+		return nil
+	}
+	return ev.editDelivery(w, waiting.Event.Path, func(o *outcome) bool {
+		o.marks = markBetween
+		return true
+	})
 }
 
 // noteDeliveredMarker is for the invocation of a marker that has arrived in a folder.
@@ -86,7 +122,7 @@ func (ev *txEvents) noteDeliveredMarker(w *subscriber, inv *fs.Invocation, folde
 		if o.seen == ev.num {
 			return false
 		}
-		if o.marks&markPart != 0 || o.call != 0 && slices.ContainsFunc(ev.list, func(e event) bool { return ev.isNewPart(w, &e, folder) }) {
+		if o.marks&markBetween != 0 || o.call != 0 && slices.ContainsFunc(ev.list, func(e event) bool { return ev.isNewPart(w, &e, folder) }) {
 			o.madeBy = o.call
 		}
 		o.call, o.seen, o.marks = inv.ID, ev.num, 0

@@ -55,7 +55,7 @@ func (ev *txEvents) postpone(w *subscriber, head string) error {
 	if err != nil || waiting == nil {
 		return err
 	}
-	return ev.arriveLike(w, head, &waiting.Event, 0)
+	return orElse(ev.noteProlonged(w, waiting), ev.arriveLike(w, head, &waiting.Event, 0))
 }
 
 // noteOpenWrites counts the writes to files that are still open, such as logs, as changes of their
