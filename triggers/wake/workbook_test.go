@@ -142,6 +142,12 @@ func TestNumberFormats(t *testing.T) {
 			},
 		},
 		{[]string{`YYYY-MM-DD HH:MM:SS.000`}, map[string]string{"46053.75": stamp}},
+		{
+			[]string{`d "d" h:mm`, `dd:hh:mm:ss`, `d\d\ h\h\ m\m`, `d "days"`},
+			map[string]string{"2.25": "54:00:00", "0.5": "12:00:00", "-1": "-24:00:00", "46053.75": stamp},
+		},
+		{[]string{`d`, `dddd`}, map[string]string{"46053": "2026-01-31"}},
+		{[]string{`d.m. h:mm`, `h:mm d/m`}, map[string]string{"7306.25": "1920-01-01T06:00:00"}},
 		{[]string{`[h]:mm`}, map[string]string{"46053.75": "1105290:00:00"}},
 	} {
 		for _, format := range tt.formats {

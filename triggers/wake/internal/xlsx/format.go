@@ -20,6 +20,7 @@ const (
 	asTime     format = 2
 	asDateTime        = asDate | asTime
 	asDuration format = 4
+	asDays     format = 8 // added to a date that shows a day without its month, as in d "d" h:mm
 )
 
 // readFormats returns the format of each style.
@@ -70,6 +71,7 @@ var (
 	verbatim = regexp.MustCompile(`"[^"]*"|[\\_*].|general|am/pm|a/p`)
 	brackets = regexp.MustCompile(`\[[^\]]*\]`) // a color, condition, currency or locale
 	elapsed  = regexp.MustCompile(`\[(h+|m+|s+)\]`)
+	minutes  = regexp.MustCompile(`h[^a-z]*m+|m+[^a-z]*s`) // any other m is the month
 )
 
 // parseFormat classifies a format code such as dd.mm.yyyy.
@@ -86,9 +88,12 @@ func parseFormat(code string) (f format) {
 	if strings.ContainsAny(code, "hs") {
 		f |= asTime
 	}
-	// beside hours or seconds, m is the minute
-	if strings.ContainsAny(code, "yd") || f == asNumber && strings.Contains(code, "m") {
+	code = minutes.ReplaceAllString(code, "")
+	switch {
+	case strings.ContainsAny(code, "ym") || strings.Contains(code, "ddd"): // the latter is a weekday
 		f |= asDate
+	case strings.Contains(code, "d"):
+		f |= asDate | asDays
 	}
 	return f
 }
@@ -96,7 +101,7 @@ func parseFormat(code string) (f format) {
 // maxDays is above the number of 9999-12-31, the last date.
 const maxDays = 2_958_466
 
-// longestDuration tells a duration from a timestamp in a cell that shows only a time, in days. As a
+// longestDuration tells a duration from a timestamp in a cell that shows no month, in days. As a
 // date, it is in 1927.
 const longestDuration = 10_000
 
@@ -105,6 +110,10 @@ const msPerDay = 86_400_000
 // showing returns the format that shows all of a value in milliseconds, of which f may hide a part.
 func (f format) showing(ms int64) format {
 	switch {
+	case f&asDays != 0 && ms < longestDuration*msPerDay:
+		return asDuration
+	case f&asDays != 0:
+		return (f &^ asDays).showing(ms)
 	case f == asDate && ms%msPerDay != 0, f == asTime && ms >= longestDuration*msPerDay:
 		return asDateTime
 	case f == asTime && (ms < 0 || ms >= msPerDay):
