@@ -64,7 +64,7 @@ func (l *lineReader) findTable(h tabular.Hints) (layout tabular.Layout, err erro
 
 // sample returns the next bytes without consuming them, and whether they reach the end of the file.
 func (l *lineReader) sample() (head []byte, whole bool, err error) {
-	head, err = l.r.Peek(min(bufferSize/4, l.r.Size())) // more would hide the end of a small file
+	head, err = l.r.Peek(min(sampleSize, l.r.Size())) // more would hide the end of a small file
 	if err == io.EOF {
 		return head, true, nil
 	}

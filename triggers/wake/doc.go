@@ -104,7 +104,7 @@
 // encodings cannot be told apart, so their bytes are [ErrFormat], with the number of the line. If a
 // function's files have one of them, such as Windows-1252, call [Context.SetEncoding] first.
 //
-// Lines end in \n or \r\n. They end in \r if the first 64 KiB have no \n outside quotes.
+// Lines end in \n or \r\n. They end in \r if the first 64 KiB have no \n outside quoted cells.
 //
 // # Differences from compiled Go
 //

@@ -7,9 +7,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
+	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/htmlindex"
+	"golang.org/x/text/encoding/ianaindex"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
@@ -18,31 +22,53 @@ import (
 // "iso-8859-2", "shift_jis" or "utf-16le". It applies to all helpers for text, tables and JSON,
 // until the call ends. The name "" stands for UTF-8, which is the default.
 //
-// A file in UTF-8 then needs its mark, or "é" arrives as "Ã©". The names are those of the WHATWG
-// Encoding Standard, in any case. Another name is a [Permanent] error that matches fs.ErrInvalid.
+// A file in UTF-8 then needs its mark, unless it is plain ASCII. Without the mark it is ErrFormat,
+// because its "é" could also be the "Ã©" of the named encoding. A file counts as UTF-8 if the
+// 64 KiB from its first character outside ASCII are valid UTF-8.
+//
+// The names are those of the WHATWG Encoding Standard and of IANA, such as "cp850", and "cp932",
+// "latin-1" and "utf-8-sig", in any case. Another name is a [Permanent] error that matches
+// fs.ErrInvalid.
 func (c *Context) SetEncoding(name string) error {
-	named, err := htmlindex.Get(cmp.Or(name, "utf-8"))
-	if err != nil || named == encoding.Replacement {
+	standard := cmp.Or(standardNames[strings.ToLower(name)], name)
+	named, err := htmlindex.Get(standard)
+	if err != nil {
+		named, err = ianaindex.IANA.Encoding(standard) // nil if it has no decoder
+	}
+	if err != nil || named == nil || named == encoding.Replacement {
 		text := fmt.Sprintf("%.40q is not a known encoding; name one such as utf-8, windows-1252 or shift_jis", name)
 		return Permanent(&contextError{text, fs.ErrInvalid})
 	}
 
-	c.charset.Store(&name)
+	c.charset.Store(&charset{named, name})
 	return nil
 }
+
+// standardNames translates the usual names that the standards lack.
+var standardNames = map[string]string{"": "utf-8", "utf-8-sig": "utf-8", "latin-1": "latin1", "cp932": "shift_jis"}
+
+// A charset is an encoding, with the name that SetEncoding was given.
+type charset struct {
+	encoding.Encoding
+	name string
+}
+
+// sampleSize is how much of a text is examined for its encoding, line ends and table, in bytes.
+const sampleSize = 64 << 10
 
 // zeroFree is the length of the start of a text in which a zero byte is an error, in bytes. UTF-16
 // without a mark is often valid UTF-8 otherwise. Later zeros stay, as a crash leaves them in a log.
 const zeroFree = 256
 
 // newText returns a reader of r as UTF-8, with buffers of size bytes. Every line ending contains
-// \n. Reading fails with a badRecord at the first byte that the encoding does not have. unmarked is
-// nil, or a name that SetEncoding has accepted. In a log, such bytes stay, or become U+FFFD.
-func newText(r io.Reader, size int, unmarked *string, isLog bool) *bufio.Reader {
+// \n. Reading fails with a badRecord at the first byte that the encoding does not have. In a log,
+// such bytes stay, or become U+FFFD. unmarked is nil for UTF-8.
+func newText(r io.Reader, size int, unmarked *charset, isLog bool) *bufio.Reader {
 	t := &text{encoding: "UTF-8"}
 	var fallback, check transform.Transformer = transform.Nop, encoding.UTF8Validator
-	if named, err := htmlindex.Get(*cmp.Or(unmarked, &t.encoding)); err == nil && named != unicode.UTF8 {
-		t.encoding, fallback = *unmarked, named.NewDecoder()
+	if unmarked != nil && unmarked.Encoding != unicode.UTF8 {
+		t.encoding, fallback = unmarked.name, unmarked.NewDecoder()
+		r = refuseUTF8(bufio.NewReaderSize(r, min(size, sampleSize)), unmarked)
 	}
 	if isLog {
 		check = transform.Nop
@@ -51,16 +77,65 @@ func newText(r io.Reader, size int, unmarked *string, isLog bool) *bufio.Reader 
 	}
 	decoded := transform.NewReader(r, transform.Chain(unicode.BOMOverride(fallback), check))
 
-	src := bufio.NewReaderSize(decoded, min(size, bufferSize/4))
+	src := bufio.NewReaderSize(decoded, min(size, sampleSize))
 	head, _ := src.Peek(src.Size()) // the next read returns any error again
 	t.src = src
-	t.endsCR = !hasLineFeed(head)
+	t.endsCR = endsLinesInCR(head)
 	if before, _, found := bytes.Cut(head[:min(len(head), zeroFree)], []byte{0}); found {
 		t.lines = bytes.Count(before, []byte("\n"))
 		t.fail(", because it has a zero byte")
 	}
 	return bufio.NewReaderSize(t, size)
 }
+
+// refuseUTF8 returns a reader of a text that is said to be in another encoding than UTF-8. If the
+// text is unmarked UTF-8 too, reading fails before the first character on which the two differ.
+func refuseUTF8(r *bufio.Reader, named *charset) io.Reader {
+	if mark, _ := r.Peek(3); string(mark) == "\ufeff" { // the next read returns any error again
+		return r
+	}
+	letter, _ := named.NewDecoder().String("a") // an error leaves another text
+	return &utf8Guard{r: r, name: named.name, sharesASCII: letter == "a"}
+}
+
+type utf8Guard struct {
+	r           *bufio.Reader
+	name        string // of the encoding
+	sharesASCII bool   // as UTF-16 does not
+	passed      bool   // the text is not UTF-8
+}
+
+// Read implements io.Reader.
+func (g *utf8Guard) Read(p []byte) (int, error) {
+	if g.passed {
+		return g.r.Read(p)
+	}
+	next, err := g.r.Peek(min(len(p), g.r.Size()))
+	if len(next) == 0 {
+		return 0, err
+	}
+	differs := func(b byte) bool { return b >= utf8.RuneSelf || !g.sharesASCII }
+	switch i := slices.IndexFunc(next, differs); {
+	case i < 0:
+		return g.r.Read(p[:len(next)])
+	case i > 0:
+		return g.r.Read(p[:i])
+	}
+
+	sample, err := g.r.Peek(min(sampleSize, g.r.Size()))
+	if err != nil && err != io.EOF {
+		return 0, err
+	}
+	valid, _, err := encoding.UTF8Validator.Transform(make([]byte, len(sample)), sample, false) // its end may be cut
+	isUTF16 := !g.sharesASCII && slices.Contains(sample, 0)
+	if valid > 0 && err != encoding.ErrInvalidUTF8 && !isUTF16 {
+		return 0, &badRecord{fmt.Errorf("it reads as UTF-8, and would get other letters as %s; %s", g.name, markAdvice)}
+	}
+	g.passed = true
+	return g.r.Read(p)
+}
+
+const markAdvice = "save the file as UTF-8 with a byte order mark (BOM), or correct the function's Encoding"
 
 // exactDecoder fails where its decoder would write a replacement character.
 type exactDecoder struct{ transform.Transformer }
@@ -73,17 +148,21 @@ func (d exactDecoder) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, er
 	return nDst, nSrc, err
 }
 
-// hasLineFeed reports whether a text has a \n outside quotes. A spreadsheet whose lines end in \r
-// writes \n within its cells.
-func hasLineFeed(text []byte) bool {
-	quoted := false
-	for _, b := range text {
-		if b == '\n' && !quoted {
-			return true
+// endsLinesInCR reports whether a text has \n only within quoted cells, where a spreadsheet whose
+// lines end in \r writes it. A quote that does not begin a cell, as in 5" pipe, is no such cell.
+func endsLinesInCR(text []byte) bool {
+	quoted, hasCR := false, false
+	for i, b := range text {
+		switch {
+		case b == '"':
+			quoted = !quoted && (i == 0 || strings.IndexByte(",;\t| \r\"", text[i-1]) >= 0)
+		case b == '\n' && !quoted:
+			return false
+		case b == '\r' && !quoted:
+			hasCR = true
 		}
-		quoted = quoted != (b == '"')
 	}
-	return false
+	return hasCR || !slices.Contains(text, '\n')
 }
 
 // text counts the lines of decoded text, for the error about its encoding.
@@ -117,7 +196,7 @@ func (t *text) Read(p []byte) (n int, err error) {
 func (t *text) fail(why string) {
 	advice := "save the file as UTF-8, or set the function's Encoding (Context.SetEncoding)"
 	if t.encoding != "UTF-8" {
-		advice = "save the file as UTF-8 with a byte order mark (BOM), or correct the function's Encoding"
+		advice = markAdvice
 	}
 	t.err = &badRecord{fmt.Errorf("line %d is not %s text%s; %s", t.lines+1, t.encoding, why, advice)}
 }

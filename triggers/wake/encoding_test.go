@@ -52,6 +52,10 @@ func TestEncodings(t *testing.T) {
 		{"koi8-r", "a\n\xc4\xc1", "да", 2},
 		{"macintosh", "a\njos\x8e\n", "josé", 2},
 		{"Shift_JIS", "a\n\x93\x8c\x8b\x9e\n", "東京", 2},
+		{"cp932", "a\n\x93\x8c\x8b\x9e\n", "東京", 2},
+		{"cp850", "a\nk\x94ln\n", "köln", 2},
+		{"Latin-1", "a\nk\xf6ln\n", "köln", 2},
+		{"windows-1250", "a\nSP\xd3\xa3KA\n" + strings.Repeat("bonn\n", 2000) + "\xb3\xf3d\x9f\n", "łódź", 2003},
 		{"utf-16le", inUTF16("a\nb\nulm\n", true), "ulm", 1},
 		{"latin1", "a\n" + strings.Repeat("bonn\n", 1000) + "k\xf6ln\n", "köln", 1002},
 	} {
@@ -82,9 +86,51 @@ func TestEncodings(t *testing.T) {
 	}
 }
 
+// TestUnmarkedUTF8WithAnotherEncoding checks that such a file is refused, and that no wrong letter
+// is delivered before that.
+func TestUnmarkedUTF8WithAnotherEncoding(t *testing.T) {
+	for _, name := range []string{"windows-1250", "shift_jis", "utf-16le"} {
+		for _, file := range []string{
+			"Müller", "a\nMüller\n", "a\nMüller\nK\xc3", strings.Repeat("bonn\n", 60_000) + "Müller\n",
+			"a\n" + strings.Repeat("€", 30_000),
+		} {
+			host := waketest.NewHost(map[string]string{"/f": file}, nil)
+			for _, host := range []wake.Host{host, streamingHost{host}} {
+				c := wake.NewContext(host, wake.Invocation{})
+				if err := c.SetEncoding(name); err != nil {
+					t.Fatal(err)
+				}
+				err := c.EachLine("/f", func(line string) error {
+					if !strings.Contains(file, line+"\n") {
+						return fmt.Errorf("%.40q is delivered", line)
+					}
+					return nil
+				})
+				if !errors.Is(err, wake.ErrFormat) || !strings.Contains(wake.ReasonOf(err), "with a byte order mark") {
+					t.Errorf("%.40q as %s: %v", file, name, err)
+				}
+			}
+		}
+
+		w := waketest.New(t, map[string]string{"/f": "a\nMüller\n", "/ascii": "a\n"})
+		if err := w.SetEncoding(name); err != nil {
+			t.Fatal(err)
+		}
+		for reader, got := range readers(w.Context) {
+			if !strings.Contains(got, "it reads as UTF-8") {
+				t.Errorf("%s as %s: %s", reader, name, got)
+			}
+		}
+		if got, err := w.ReadText("/ascii"); (got == "a\n") == (name == "utf-16le") || (got == "") == (err == nil) {
+			t.Errorf("ASCII as %s: %q, %v", name, got, err)
+		}
+	}
+}
+
 func TestBytesThatAnEncodingLacks(t *testing.T) {
 	for _, tt := range []struct{ name, file, want string }{
 		{"", "\ufeffa\n\xe9\n", "line 2 is not UTF-8 text"},
+		{"utf-8-sig", "a\n\xe9\n", "line 2 is not UTF-8 text"},
 		{"UTF-8", "a\nb\n\xc3", "line 3 is not UTF-8 text"},
 		{"shift_jis", "a\n\x93\n", "line 2 is not shift_jis text"},
 		{"windows-1253", "a\nb\n\xff\n", "line 3 is not windows-1253 text"},
@@ -101,7 +147,7 @@ func TestBytesThatAnEncodingLacks(t *testing.T) {
 		}
 	}
 
-	for _, name := range []string{"ansi", "iso-2022-kr"} {
+	for _, name := range []string{"ansi", "iso-2022-kr", "utf-7", "windows1252"} {
 		err := waketest.New(t, nil).SetEncoding(name)
 		if !errors.Is(err, fs.ErrInvalid) || !errors.As(err, new(*wake.PermanentError)) {
 			t.Errorf("%s: %v", name, err)
@@ -114,6 +160,8 @@ func TestLineEndings(t *testing.T) {
 	for file, want := range map[string]string{
 		"a\rb\r": "a\nb\n", "a\r\nb\r\n": "a\nb\n", "a\r\"b\r\nc\nd\"\r\r": "a\n\"b\nc\nd\"\n\n",
 		"1%\r2%\na\n": "1%\r2%\na\n", "a\r\n1%\r2%\r\n": "a\n1%\r2%\n", crashed: crashed,
+		"5\" pipe\n1%\r2%\n": "5\" pipe\n1%\r2%\n", "\"Hi\n1%\r2%\n": "\"Hi\n1%\r2%\n",
+		"5\" pipe\r\"b\nc\"\r": "5\" pipe\n\"b\nc\"\n", "\"a\"\"\nb\"\rc": "\"a\"\"\nb\"\nc",
 	} {
 		if got, err := wake.DecodeText([]byte(file)); got != want || err != nil {
 			t.Errorf("%.40q: %.40q, %v", file, got, err)
