@@ -51,7 +51,7 @@ func TestExports(t *testing.T) {
 		},
 		{"an account above its entries", "Account;Owner;Currency\n1234;Ada;EUR\n\n" + entries, statement, "begins in line 4"},
 		{"signatures", entries + "\nPrepared by;Ada\nChecked by;Bob\n", statement, "footer from line 5"},
-		{"totals", entries + ";;;\nTotal;;1.196,50;EUR\n", statement + "\nTotal||1.196,50|EUR", "line 5 looks like a total"},
+		{"totals", entries + "Total;;1.196,50;EUR\n", statement + "\nTotal||1.196,50|EUR", "line 4 looks like a total"},
 		{"no entries", "Account;DE00 1234\nPeriod;February\n\nDate;Text;Amount;Currency\n", "", "begins in line 4"},
 		{"sep= above labels", "sep=;\nAccount;DE00 1234\n\n" + entries, statement, "begins in line 4"},
 		{"sep=, padded", "sep=;;;;\n" + entries, statement, ""},
@@ -74,7 +74,10 @@ func TestExports(t *testing.T) {
 			"a long list with a late remark", "name,town,\n" + strings.Repeat("A,B,\n", 40) + ",,\nIris,Corby,moved\nAnn,Ely,\n",
 			"name|town|column3\n" + strings.Repeat("A|B|\n", 40) + "Iris|Corby|moved\nAnn|Ely|", "",
 		},
-		{"a footer of full width", entries + ";;;\nEnd;;;\n", statement + "\nEnd|||", ""},
+		{"a sparse row between others", "a,b,c\nx,1,2\n,,\ny,,\nz,3,4\n", "a|b|c\nx|1|2\ny||\nz|3|4", ""},
+		{"an empty row below the header", "a,b,c\n,,\nx,y,\nz,w,\n", "a|b|c\nx|y|\nz|w|", ""},
+		{"no entries, and a footer", "Statement\n\nDate;Text;Amount\n\nEnd of list\n", "", "footer from line 5"},
+		{"labels, no entries, and a balance", "Account;12\nPeriod;May\n\nDate;Text;Amount;Currency\n\nBalance;0\n", "", "footer from line 6"},
 		{"groups", "name,city\nAda,Ulm\n\nBob,Bonn\nCy,Rome\n", "name|city\nAda|Ulm\nBob|Bonn\nCy|Rome", ""},
 	} {
 		for _, file := range []string{tt.file, strings.ReplaceAll(tt.file, "\n", "\r\n")} {
@@ -89,7 +92,7 @@ func TestExports(t *testing.T) {
 // TestExportsThatNeedAnOption checks that the error names the cause and an option that works.
 func TestExportsThatNeedAnOption(t *testing.T) {
 	const data = "looks like data, not like column names; add a header, or set NoHeader=true"
-	none := wake.TableOptions{NoHeader: true}
+	none, footer := wake.TableOptions{NoHeader: true}, wake.TableOptions{FooterRows: 1}
 	for _, tt := range []struct {
 		file, err string
 		options   wake.TableOptions
@@ -115,6 +118,15 @@ func TestExportsThatNeedAnOption(t *testing.T) {
 			wake.TableOptions{HeaderLine: 1}, "Ada|Ulm|\nIris|Corby|moved\nAnn|Ely|left",
 		},
 		{"name,town,note\nAda,Ulm,\nBob,Bonn,\n\nIris,Corby\n", "set FooterRows", wake.TableOptions{FooterRows: 1}, "Ada|Ulm|\nBob|Bonn|"},
+		{"t,a,b\n1,2,3\n,,\nPrinted today,,\n", "line 4 could be a row or begin a footer", footer, "1|2|3"},
+		{"t,a,b\n1,2,3\n,,\nTotal,2,3\n", "set FooterRows", footer, "1|2|3"},
+		{"t,a,b\n1,2,3\n,,\n,,3\n", "set FooterRows", footer, "1|2|3"},
+		{workbook(t, `<row><c><v>1</v></c><c><v>2</v></c></row><row r="4"><c t="str"><v>Printed today</v></c></row>`, "", ""),
+			"set FooterRows", footer, "1|2"},
+		{"Statement\n\nDate;Text;Amount\n\nClosing balance;0\nEnd\n", "set FooterRows", wake.TableOptions{FooterRows: 2}, ""},
+		{"t,a,b,c\n1,2,3,4\n,,,\nBalance,,3,EUR\n", "set FooterRows", footer, "1|2|3|4"},
+		{"Statement;;\n;;\nDate;Text;Amount\n;;\nEnd of list;;\n", "set HeaderLine", wake.TableOptions{HeaderLine: 3, FooterRows: 1}, ""},
+		{"Date;Text;Amount\n;;\nEnd of list;;\n", "set FooterRows", footer, ""},
 		{"a,b;c\n1,2;3\n", "set Separator", wake.TableOptions{Separator: ";"}, "1,2|3"},
 		{"temp\n1,5\n2,5\n", "set Separator", wake.TableOptions{Separator: "tab"}, "1,5\n2,5"},
 		{"t,a,b\n1,2,3\nEnd of data\n", "if it is a footer, set FooterRows", wake.TableOptions{FooterRows: 1}, "1|2|3"},

@@ -118,8 +118,9 @@ func newRandomTable(r *rand.Rand) *randomTable {
 		t.lines = append(t.lines, header)
 	}
 	t.addRows(header, kinds)
-	// A line of the table's width is a row, so only short lines can be a footer.
-	if !t.isPadded && t.width > 1 && t.oneIn(3) {
+	// A line with as many values as the rows is a row, unless it is too short.
+	fullColumns := len(slices.DeleteFunc(kinds, func(kind string) bool { return kind == "remark" }))
+	if (fullColumns > 1 || !t.isPadded && t.width > 1) && t.oneIn(3) {
 		t.addFooter()
 	}
 	return t
@@ -168,8 +169,9 @@ func (t *randomTable) value(kind string, row int) string {
 }
 
 func (t *randomTable) addFooter() {
-	t.isPlain = t.isPlain && !slices.ContainsFunc(t.lines[t.options.HeaderLine:], func(l []string) bool { return l == nil })
-	t.lines = append(t.lines, nil, []string{"End of the list"})
+	hasGaps := slices.ContainsFunc(t.lines[t.options.HeaderLine:], func(l []string) bool { return l == nil })
+	t.isPlain = t.isPlain && !hasGaps && !t.isPadded
+	t.lines = append(t.lines, nil, []string{pick(t.r, "End of the list", "Printed today")})
 	t.options.FooterRows = 1
 	if t.width > 2 && t.oneIn(2) {
 		t.lines = append(t.lines, []string{"Checked by", "Ada"})

@@ -70,29 +70,34 @@ func (o TableOptions) hints() (tabular.Hints, error) {
 // A rowReader returns the next record of a file. Its fields are valid until the next call.
 type rowReader func() (tabular.Row, error)
 
+// A record is what a rowReader has returned.
+type record struct {
+	tabular.Row
+	err error
+}
+
 // A table reads the rows of a CSV file or a worksheet. Every record below the header that is not
 // empty is either delivered, reported as malformed, or named in the log.
 type table struct {
-	read    rowReader
-	columns []string                         // unique names of the delivered columns
-	width   int                              // of a record, with the omitted columns
-	unnamed []int                            // the positions of the columns without a name
-	omitted []int                            // those of them that are not delivered
-	logf    func(format string, args ...any) // adds to the call's log
+	read       rowReader
+	ahead      []record                         // read, but not yet taken; none is empty
+	footerRows int                              // see TableOptions
+	columns    []string                         // unique names of the delivered columns
+	width      int                              // of a record, with the omitted columns
+	unnamed    []int                            // the positions of the columns without a name
+	omitted    []int                            // those of them that are not delivered
+	logf       func(format string, args ...any) // adds to the call's log
 
-	filled tabular.Tally // of the delivered rows
-	remark int           // the most values in a line of the footer
-
-	rows     int    // number of delivered rows
-	last     int    // the line of the last one
-	label    string // its first value
-	gap      bool   // an empty record precedes the next one
-	spaced   bool   // some delivered rows have empty lines between them
-	footer   []int  // the lines of the remarks that are a footer if no row follows
-	comments []int  // the line of the first comment, and of the last
-	bad      error  // the error of the first skipped record
-	badNum   int    // number of skipped records
-	remedy   string // for that record, or ""
+	filled   tabular.Tally // of the delivered rows
+	rows     int           // number of delivered rows
+	last     int           // the line of the last one
+	label    string        // its first value
+	labeled  bool          // one of the first rows begins with a text
+	spaced   bool          // some delivered rows have empty lines between them
+	comments []int         // the line of the first comment, and of the last
+	bad      error         // the error of the first skipped record
+	badNum   int           // number of skipped records
+	remedy   string        // for that record, or ""
 }
 
 // maxBad is the number of malformed records after which reading stops.
@@ -111,7 +116,7 @@ func (c *Context) openTable(
 		if err != nil {
 			return err
 		}
-		t := &table{read: rows, logf: logf, filled: tabular.Tally{}}
+		t := &table{read: rows, footerRows: o.FooterRows, logf: logf, filled: tabular.Tally{}}
 		if err := t.begin(layout, o); err != nil {
 			return err
 		}
@@ -150,17 +155,13 @@ func (t *table) begin(layout tabular.Layout, o TableOptions) error {
 	header := first.Fields
 	if o.NoHeader {
 		header = make([]string, len(first.Fields))
-		t.read = startingWith(first, t.read)
+		t.ahead = []record{{Row: tabular.Row{Fields: slices.Clone(first.Fields), Line: first.Line}}}
 	} else if layout.Width > 0 && tabular.Fits(first.Fields, layout.Width) {
 		header = first.Fields[:layout.Width]
 	}
 	t.columns = columnNames(header)
 	t.width = len(header)
 	t.unnamed = blankPositions(header)
-
-	if o.FooterRows > 0 {
-		t.read = withoutLast(o.FooterRows, t.read)
-	}
 	return nil
 }
 
@@ -168,42 +169,6 @@ func (t *table) begin(layout tabular.Layout, o TableOptions) error {
 func isSkippedCell(err error, row int) bool {
 	cell, ok := err.(*xlsx.CellError)
 	return ok && cell.Row < row
-}
-
-// startingWith puts a row back.
-func startingWith(first tabular.Row, rest rowReader) rowReader {
-	returned := false
-	return func() (tabular.Row, error) {
-		if returned {
-			return rest()
-		}
-		returned = true
-		return first, nil
-	}
-}
-
-// withoutLast leaves out empty records, and the last n others, even if they are malformed.
-func withoutLast(n int, read rowReader) rowReader {
-	type record struct {
-		row tabular.Row
-		err error
-	}
-	var ahead []record
-	return func() (tabular.Row, error) {
-		for len(ahead) <= n {
-			row, err := read()
-			if err != nil && !isMalformed(err) {
-				return row, err
-			}
-			if err != nil || tabular.Filled(row.Fields) > 0 {
-				row.Fields = slices.Clone(row.Fields)
-				ahead = append(ahead, record{row, err})
-			}
-		}
-		next := ahead[0]
-		ahead = ahead[1:]
-		return next.row, next.err
-	}
 }
 
 // each calls f for every row.
@@ -235,48 +200,36 @@ func (t *table) next() ([]string, error) {
 			return nil, t.skipped(", and the rest of the file")
 		}
 
-		row, err := t.read()
+		row, err := t.take()
 		switch {
 		case err == io.EOF:
 			return nil, t.end()
 		case isMalformed(err):
 			t.reject(err, "")
-			continue
 		case err != nil:
 			return nil, err
-		}
-
-		t.gap = t.gap || row.Gap
-		values := tabular.Filled(row.Fields)
-		if max(len(row.Fields), t.width) > 1 && values == 0 {
-			t.gap = true
-			continue
-		}
-		if tabular.Fits(row.Fields, t.width) {
-			t.rejectFooter()
-			t.filled[values]++
-			t.spaced = t.spaced || t.gap && t.rows > 0
-			t.rows, t.gap = t.rows+1, false
+		case !tabular.Fits(row.Fields, t.width):
+			t.misfit(row)
+		default:
+			t.filled[tabular.Filled(row.Fields)]++
+			t.spaced = t.spaced || row.Gap && t.rows > 0
+			t.labeled = t.labeled || t.rows < tabular.SampledRows && tabular.StartsWithText(row.Fields)
+			t.rows++
 			t.label, t.last = cmp.Or(row.Fields...), row.Line
 			return without(row.Fields[:t.width], t.omitted), nil
 		}
-		t.misfit(row)
 	}
 	return nil, io.EOF
 }
 
 // misfit takes a record that has another width than the table.
 func (t *table) misfit(row tabular.Row) {
-	setApart := t.gap && !t.spaced && t.rows > 0
 	switch {
 	case tabular.IsComment(row.Fields):
 		t.comments = append(t.comments[:min(len(t.comments), 1)], row.Line)
-	case setApart && tabular.IsRemark(row.Fields, t.width) && len(t.footer) < tabular.MaxFooter:
-		t.footer = append(t.footer, row.Line)
-		t.remark = max(t.remark, tabular.Filled(row.Fields))
-	case t.rows > 0 && len(row.Fields) < t.width && tabular.StartsWithText(row.Fields):
+	case (t.rows > 0 || row.Gap) && len(row.Fields) < t.width && tabular.StartsWithText(row.Fields):
 		t.reject(errWidth(row.Line), "if it is a footer, "+tabular.Set("FooterRows"))
-	case len(row.Fields) > t.width && (t.rows == 0 || t.gap || t.width == 1):
+	case len(row.Fields) > t.width && (t.rows == 0 || row.Gap || t.width == 1):
 		t.reject(errWidth(row.Line), fmt.Sprintf("the header has only %d; if that is a mistake, %s",
 			t.width, tabular.Set("Separator, HeaderLine, NoHeader or FooterRows")))
 	default:
@@ -290,24 +243,10 @@ func errWidth(line int) error {
 
 // reject counts a malformed record.
 func (t *table) reject(err error, remedy string) {
-	t.rejectFooter()
 	t.badNum++
-	t.gap = false
 	if t.bad == nil {
 		t.bad, t.remedy = err, remedy
 	}
-}
-
-// rejectFooter counts the remarks so far as malformed records, because more than remarks follows.
-func (t *table) rejectFooter() {
-	if len(t.footer) == 0 {
-		return
-	}
-	if t.bad == nil {
-		t.bad, t.remedy = errWidth(t.footer[0]), "if a footer begins there, "+tabular.Set("FooterRows")
-	}
-	t.badNum += len(t.footer)
-	t.footer = nil
 }
 
 // end reports what was skipped, and returns io.EOF if no record was malformed.
@@ -320,13 +259,6 @@ func (t *table) end() error {
 		t.logf("the comment in line %d is skipped", t.comments[0])
 	case 2:
 		t.logf("comments are skipped, the first in line %d and the last in line %d", t.comments[0], t.comments[1])
-	}
-	mayBeList := t.width == 2 && len(t.footer) >= t.rows // below its labels
-	if mayBeList || t.remark >= t.filled.Usual() {
-		t.rejectFooter()
-	}
-	if len(t.footer) > 0 {
-		t.logf("the footer from line %d on is skipped", t.footer[0])
 	}
 
 	if t.bad != nil {

@@ -142,30 +142,32 @@ func openDefaultSheet(book *xlsx.Book, h tabular.Hints) (rowReader, tabular.Layo
 // width of the widest among the first rows.
 type sheetRows struct {
 	sheet *xlsx.Sheet
-	ahead []sheetRow // read for the sample
+	ahead []record // read for the sample
 	width int
+	last  int // the number of the last row that the sheet has returned
 }
 
-type sheetRow struct {
-	cells  []string
-	number int
-	err    error
+func (s *sheetRows) next() record {
+	cells, number, err := s.sheet.Next()
+	row := tabular.Row{Fields: cells, Line: number, Gap: number > s.last+1}
+	s.last = number
+	return record{row, err}
 }
 
 // sample reads ahead, and returns the first rows. It discards those above the row first.
 func (s *sheetRows) sample(first int) (rows []tabular.Row) {
-	for size, last := 0, 0; len(s.ahead) < tabular.SampledRows && (size < bufferSize || len(rows) < 2); {
-		cells, number, err := s.sheet.Next()
-		if number < first && (err == nil || isSkippedCell(err, first)) {
+	for size := 0; len(s.ahead) < tabular.SampledRows && (size < bufferSize || len(rows) < 2); {
+		r := s.next()
+		if r.Line < first && (r.err == nil || isMalformed(r.err)) {
 			continue
 		}
-		s.ahead = append(s.ahead, sheetRow{cells, number, err})
-		if _, cell := err.(*xlsx.CellError); err != nil && !cell {
+		s.ahead = append(s.ahead, r)
+		if r.err != nil && !isMalformed(r.err) {
 			break
 		}
-		rows, last = append(rows, tabular.Row{Fields: cells, Line: number, Gap: number > last+1}), number
-		s.width = max(s.width, len(cells))
-		for _, c := range cells {
+		rows = append(rows, r.Row)
+		s.width = max(s.width, len(r.Fields))
+		for _, c := range r.Fields {
 			size += len(c) + 1
 		}
 	}
@@ -179,17 +181,15 @@ func (s *sheetRows) widen(cells []string) []string {
 	return append(cells, make([]string, max(0, s.width-len(cells)))...)
 }
 
-func (s *sheetRows) read() (_ tabular.Row, err error) {
-	var record []string
-	var line int
-	if len(s.ahead) > 0 {
-		record, line, err = s.ahead[0].cells, s.ahead[0].number, s.ahead[0].err
-		s.ahead = s.ahead[1:]
-	} else {
-		record, line, err = s.sheet.Next()
+func (s *sheetRows) read() (tabular.Row, error) {
+	if len(s.ahead) == 0 {
+		s.ahead = append(s.ahead, s.next())
 	}
-	if err == nil && !tabular.Fits(s.widen(record), s.width) {
-		err = &xlsx.CellError{Row: line, Column: len(record), Problem: "is in a column without a name; give it one in the header"}
+	r := s.ahead[0]
+	s.ahead = s.ahead[1:]
+	r.Fields = s.widen(r.Fields)
+	if r.err == nil && !tabular.Fits(r.Fields, s.width) {
+		r.err = &xlsx.CellError{Row: r.Line, Column: len(r.Fields), Problem: "is in a column without a name; give it one in the header"}
 	}
-	return tabular.Row{Fields: s.widen(record), Line: line}, bookError(err)
+	return r.Row, bookError(r.err)
 }

@@ -163,7 +163,7 @@ func misfits(table []Row) (n int) {
 // footerStart returns the index of the footer of a table, or its length if it has none.
 func footerStart(table []Row) int {
 	columns := width(table)
-	for i := max(2, len(table)-MaxFooter); i < len(table); i++ {
+	for i := max(1, len(table)-MaxFooter); i < len(table); i++ {
 		if isFooter(table[i:], columns) {
 			return i
 		}

@@ -53,6 +53,7 @@ func errTwoBeginnings(above, table []Row, noHeader bool) error {
 // couldBeRows reports whether the lines above a table could be its header and its first rows. It
 // has the last word on skipping them: the other rules only propose where a table begins.
 func couldBeRows(above, table []Row, h Hints) bool {
+	table = table[:footerStart(table)]
 	most, usual := mostFilled(above), cmp.Or(usualFilled(body(table)), Filled(table[0].Fields))
 	// With spaces after them, the separators may be the commas of a single column.
 	isShort := !h.spaced && !slices.ContainsFunc(above, func(r Row) bool { return len(r.Fields) >= width(table) })
@@ -132,7 +133,7 @@ func beginsTable(above, table []Row, noHeader bool) bool {
 		return !noHeader && isApart && len(head.Fields) == 1 && areLabels(above) && StartsWithText(head.Fields)
 	}
 
-	if len(table) == 1 { // a statement without entries
+	if footerStart(table) == 1 { // a statement without entries
 		return !noHeader && head.Gap && areNames(head.Fields) && values > 2 && areLabels(above) &&
 			len(above) <= maxLabels && !hasNumbersBelow(above) && (len(above) > 1 || most == 1)
 	}
