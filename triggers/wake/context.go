@@ -1,6 +1,7 @@
 package wake
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"io/fs"
@@ -71,9 +72,7 @@ func End(c *Context) error {
 	c.mu.Unlock()
 	var first error
 	for w := range writers {
-		if err := w.Close(); err != nil && first == nil {
-			first = err
-		}
+		first = cmp.Or(first, w.Close())
 	}
 	c.mu.Lock()
 	c.mu.ended = true
@@ -217,23 +216,21 @@ func (c *Context) ReadFile(name string) ([]byte, error) {
 // that the call has read. The function's own files and its state do not count. To name the sources
 // yourself, use [Context.WriteFileFrom], and to publish a result, the directive //wake:publish.
 func (c *Context) WriteFile(name string, data []byte) error {
-	if len(data) <= maxIO {
-		p, err := c.begin("create", name)
+	if len(data) > maxIO {
+		w, err := c.Create(name)
 		if err != nil {
 			return err
 		}
-		err = c.withParents(p, func() error { return c.host.WriteWhole(p, data, 0o644) })
-		if err != nil {
-			return pathErr("create", name, err)
-		}
+		return w.writeAndClose(data)
+	}
+
+	err := c.onPath("create", name, func(p string) error {
+		return c.withParents(p, func() error { return c.host.WriteWhole(p, data, 0o644) })
+	})
+	if err == nil {
 		c.written.Add(int64(len(data)))
-		return nil
 	}
-	w, err := c.Create(name)
-	if err != nil {
-		return err
-	}
-	return w.writeAndClose(data)
+	return err
 }
 
 // Stat returns the attributes of a file. It follows symbolic links.
@@ -243,16 +240,11 @@ func (c *Context) Stat(name string) (FileInfo, error) { return c.stat(name, true
 func (c *Context) Lstat(name string) (FileInfo, error) { return c.stat(name, false) }
 
 func (c *Context) stat(name string, follow bool) (FileInfo, error) {
-	p, err := c.begin("stat", name)
-	if err != nil {
-		return FileInfo{}, err
-	}
-	a, err := c.host.Stat(p, follow)
-	if err != nil {
-		return FileInfo{}, pathErr("stat", name, err)
-	}
-	a.Name = path.Base(p)
-	return FileInfo{a}, nil
+	return c.fromPath("stat", name, func(p string) (FileInfo, error) {
+		a, err := c.host.Stat(p, follow)
+		a.Name = path.Base(p)
+		return FileInfo{a}, err
+	})
 }
 
 // Exists reports whether name exists. It does not follow a symbolic link at name. Any error other
@@ -285,28 +277,14 @@ func (c *Context) Link(oldName, newName string) error {
 // Symlink creates name as a symbolic link to target. It creates the missing parent directories of
 // name.
 func (c *Context) Symlink(target, name string) error {
-	p, err := c.begin("symlink", name)
-	if err != nil {
-		return err
-	}
-	err = c.withParents(p, func() error { return c.host.Symlink(target, p) })
-	if err != nil {
-		return pathErr("symlink", name, err)
-	}
-	return nil
+	return c.onPath("symlink", name, func(p string) error {
+		return c.withParents(p, func() error { return c.host.Symlink(target, p) })
+	})
 }
 
 // Readlink returns the target of a symbolic link.
 func (c *Context) Readlink(name string) (string, error) {
-	p, err := c.begin("readlink", name)
-	if err != nil {
-		return "", err
-	}
-	target, err := c.host.Readlink(p)
-	if err != nil {
-		return "", pathErr("readlink", name, err)
-	}
-	return target, nil
+	return c.fromPath("readlink", name, c.host.Readlink)
 }
 
 // Mkdir creates a directory with mode 0755, or with the default ACL of its parent if that has one.
@@ -341,15 +319,7 @@ func (c *Context) setAttr(op, name string, ch Change) error {
 
 // GetXattr returns the value of an extended attribute, or ErrNoXattr if it is not set.
 func (c *Context) GetXattr(name, attr string) ([]byte, error) {
-	p, err := c.begin("getxattr", name)
-	if err != nil {
-		return nil, err
-	}
-	v, err := c.host.GetXattr(p, attr)
-	if err != nil {
-		return nil, pathErr("getxattr", name, err)
-	}
-	return v, nil
+	return c.fromPath("getxattr", name, func(p string) ([]byte, error) { return c.host.GetXattr(p, attr) })
 }
 
 // SetXattr creates or replaces an extended attribute. Use names that start with "user.".
@@ -359,15 +329,7 @@ func (c *Context) SetXattr(name, attr string, value []byte) error {
 
 // ListXattr returns the sorted names of a file's extended attributes.
 func (c *Context) ListXattr(name string) ([]string, error) {
-	p, err := c.begin("listxattr", name)
-	if err != nil {
-		return nil, err
-	}
-	names, err := c.host.ListXattr(p)
-	if err != nil {
-		return nil, pathErr("listxattr", name, err)
-	}
-	return names, nil
+	return c.fromPath("listxattr", name, c.host.ListXattr)
 }
 
 // RemoveXattr removes an extended attribute. It returns ErrNoXattr if the attribute is not set.
@@ -375,15 +337,24 @@ func (c *Context) RemoveXattr(name, attr string) error {
 	return c.onPath("removexattr", name, func(p string) error { return c.host.RemoveXattr(p, attr) })
 }
 
-func (c *Context) onPath(op, name string, do func(p string) error) error {
+// fromPath makes one operation of do, which gets the clean path. An error has op and name.
+func (c *Context) fromPath[T any](op, name string, do func(p string) (T, error)) (T, error) {
+	var none T
 	p, err := c.begin(op, name)
 	if err != nil {
-		return err
+		return none, err
 	}
-	if err := do(p); err != nil {
-		return pathErr(op, name, err)
+	result, err := do(p)
+	if err != nil {
+		return none, pathErr(op, name, err)
 	}
-	return nil
+	return result, nil
+}
+
+// onPath is fromPath without a result.
+func (c *Context) onPath(op, name string, do func(p string) error) error {
+	_, err := c.fromPath(op, name, func(p string) (any, error) { return nil, do(p) })
+	return err
 }
 
 func (c *Context) onPaths(op, oldName, newName string, do func(o, n string) error) error {

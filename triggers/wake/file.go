@@ -1,6 +1,7 @@
 package wake
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -93,16 +94,11 @@ var _ interface {
 
 // Open opens a file for reading. The caller must close it.
 func (c *Context) Open(name string) (*File, error) {
-	p, err := c.begin("open", name)
-	if err != nil {
-		return nil, err
-	}
-	h, a, err := c.host.Open(p, OpenRead, 0)
-	if err != nil {
-		return nil, pathErr("open", name, err)
-	}
-	a.Name = path.Base(p)
-	return &File{c: c, path: name, info: FileInfo{a}, h: h, readAhead: firstRead}, nil
+	return c.fromPath("open", name, func(p string) (*File, error) {
+		h, a, err := c.host.Open(p, OpenRead, 0)
+		a.Name = path.Base(p)
+		return &File{c: c, path: name, info: FileInfo{a}, h: h, readAhead: firstRead}, err
+	})
 }
 
 // Stat returns the attributes that the file had when it was opened.
@@ -299,17 +295,15 @@ func (c *Context) Append(name string) (*Writer, error) {
 }
 
 func (c *Context) openWriter(op, name string, flag OpenFlag) (w *Writer, a Attr, err error) {
-	p, err := c.begin(op, name)
-	if err != nil {
-		return nil, a, err
-	}
 	var f HostFile
-	err = c.withParents(p, func() (err error) {
-		f, a, err = c.host.Open(p, flag, 0o644)
-		return err
+	err = c.onPath(op, name, func(p string) error {
+		return c.withParents(p, func() (err error) {
+			f, a, err = c.host.Open(p, flag, 0o644)
+			return err
+		})
 	})
 	if err != nil {
-		return nil, a, pathErr(op, name, err)
+		return nil, a, err
 	}
 	return c.newWriter(name, f), a, nil
 }
@@ -327,11 +321,8 @@ func (c *Context) newWriter(name string, f HostFile) *Writer {
 }
 
 func (w *Writer) writeAndClose(data []byte) error {
-	if _, err := w.Write(data); err != nil {
-		w.Close()
-		return err
-	}
-	return w.Close()
+	_, err := w.Write(data)
+	return cmp.Or(err, w.Close())
 }
 
 // Write implements io.Writer.

@@ -1,6 +1,7 @@
 package wake
 
 import (
+	"cmp"
 	"crypto/md5"
 	"crypto/sha1"
 	"crypto/sha256"
@@ -81,10 +82,7 @@ func (c *Context) Copy(src, dst string) (int64, error) {
 	if errors.Is(err, ErrNotSupported) {
 		n, err = io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{f}, f.copyBuffer())
 	}
-	if cerr := w.Close(); err == nil {
-		err = cerr
-	}
-	return n, err
+	return n, cmp.Or(err, w.Close())
 }
 
 // share makes a new, empty file share the data of f. It returns ErrNotSupported as Host.Share does,

@@ -177,10 +177,7 @@ func (c *Context) save(r *Request, body io.Reader) (err error) {
 	n, err := io.CopyBuffer(w, struct{ io.Reader }{body}, make([]byte, size))
 	c.read.Add(n)
 	c.ops.Add(n/int64(size) + 1)
-	if cerr := w.Close(); err == nil {
-		err = cerr
-	}
-	return err
+	return cmp.Or(err, w.Close())
 }
 
 // Secret returns the value of a secret. The script must declare it in a //wake:secret directive,

@@ -2,6 +2,7 @@ package wake
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"image"
 	"image/color"
@@ -49,10 +50,7 @@ func (c *Context) Thumbnail(src, dst string, max int) error {
 	} else {
 		err = png.Encode(w, small)
 	}
-	if cerr := w.Close(); err == nil {
-		err = cerr
-	}
-	return err
+	return cmp.Or(err, w.Close())
 }
 
 // An imageFormat describes a format that Thumbnail can read.

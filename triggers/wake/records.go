@@ -3,6 +3,7 @@ package wake
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/csv"
 	"encoding/json"
 	"errors"
@@ -131,10 +132,7 @@ func (c *Context) jsonToCSV(src, dst string, columns []string) (rows int, all []
 		rows, all, err = jsonToCSV(w, r, columns)
 		return err
 	})
-	if cerr := w.Close(); err == nil {
-		err = cerr
-	}
-	return rows, all, err
+	return rows, all, cmp.Or(err, w.Close())
 }
 
 func jsonToCSV(w io.Writer, r *bufio.Reader, columns []string) (rows int, all []string, err error) {

@@ -3,6 +3,7 @@ package wake
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"io"
 	"strings"
@@ -56,10 +57,7 @@ func (c *Context) TableToJSON(src, dst string, options TableOptions) (rows int, 
 		rows, err = csvToJSON(w, t)
 		return err
 	})
-	if cerr := w.Close(); err == nil {
-		err = cerr
-	}
-	return rows, err
+	return rows, cmp.Or(err, w.Close())
 }
 
 func csvToJSON(w io.Writer, t *table) (rows int, err error) {

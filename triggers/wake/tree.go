@@ -31,16 +31,7 @@ func (c *Context) withParents(p string, do func() error) error {
 
 // MkdirAll creates a directory and its missing parents, as Mkdir does. It returns nil if the
 // directory already exists.
-func (c *Context) MkdirAll(name string) error {
-	p, err := c.begin("mkdir", name)
-	if err != nil {
-		return err
-	}
-	if err := c.mkdirAll(p); err != nil {
-		return pathErr("mkdir", name, err)
-	}
-	return nil
-}
+func (c *Context) MkdirAll(name string) error { return c.onPath("mkdir", name, c.mkdirAll) }
 
 func (c *Context) mkdirAll(p string) error {
 	if p == "/" {
@@ -104,16 +95,7 @@ func (c *Context) ReadDir(name string) ([]FileInfo, error) {
 
 // RemoveAll removes a file, or a directory and everything in it. It returns nil if name does not
 // exist.
-func (c *Context) RemoveAll(name string) error {
-	p, err := c.begin("remove", name)
-	if err != nil {
-		return err
-	}
-	if err := c.removeAll(p); err != nil {
-		return pathErr("remove", name, err)
-	}
-	return nil
-}
+func (c *Context) RemoveAll(name string) error { return c.onPath("remove", name, c.removeAll) }
 
 func (c *Context) removeAll(p string) error {
 	err := c.host.Remove(p)
@@ -220,21 +202,25 @@ var (
 	_ fs.ReadFileFS = ioFS{}
 )
 
-func (f ioFS) abs(op, name string) (string, error) {
+// atAbsolute calls do with the absolute path for a name of package io/fs.
+func atAbsolute[T any](op, name string, do func(p string) (T, error)) (none T, _ error) {
 	if !fs.ValidPath(name) {
-		return "", pathErr(op, name, fs.ErrInvalid)
+		return none, pathErr(op, name, fs.ErrInvalid)
 	}
-	return path.Join("/", name), nil
+	return do(path.Join("/", name))
 }
 
+func (f ioFS) Stat(name string) (fs.FileInfo, error)  { return atAbsolute("stat", name, f.c.Stat) }
+func (f ioFS) Lstat(name string) (fs.FileInfo, error) { return atAbsolute("stat", name, f.c.Lstat) }
+func (f ioFS) ReadLink(name string) (string, error) {
+	return atAbsolute("readlink", name, f.c.Readlink)
+}
+func (f ioFS) ReadFile(name string) ([]byte, error) { return atAbsolute("read", name, f.c.ReadFile) }
+
 func (f ioFS) Open(name string) (fs.File, error) {
-	p, err := f.abs("open", name)
-	if err != nil {
-		return nil, err
-	}
-	file, err := f.c.Open(p)
+	file, err := atAbsolute("open", name, f.c.Open)
 	if errors.Is(err, ErrIsDir) {
-		info, err := f.c.Stat(p)
+		info, err := atAbsolute("open", name, f.c.Stat)
 		if err != nil {
 			return nil, err
 		}
@@ -246,44 +232,8 @@ func (f ioFS) Open(name string) (fs.File, error) {
 	return file, nil
 }
 
-func (f ioFS) Stat(name string) (fs.FileInfo, error) {
-	p, err := f.abs("stat", name)
-	if err != nil {
-		return nil, err
-	}
-	return f.c.Stat(p)
-}
-
-func (f ioFS) Lstat(name string) (fs.FileInfo, error) {
-	p, err := f.abs("stat", name)
-	if err != nil {
-		return nil, err
-	}
-	return f.c.Lstat(p)
-}
-
-func (f ioFS) ReadLink(name string) (string, error) {
-	p, err := f.abs("readlink", name)
-	if err != nil {
-		return "", err
-	}
-	return f.c.Readlink(p)
-}
-
-func (f ioFS) ReadFile(name string) ([]byte, error) {
-	p, err := f.abs("read", name)
-	if err != nil {
-		return nil, err
-	}
-	return f.c.ReadFile(p)
-}
-
 func (f ioFS) ReadDir(name string) ([]fs.DirEntry, error) {
-	p, err := f.abs("readdir", name)
-	if err != nil {
-		return nil, err
-	}
-	infos, err := f.c.ReadDir(p)
+	infos, err := atAbsolute("readdir", name, f.c.ReadDir)
 	entries := make([]fs.DirEntry, len(infos))
 	for i, info := range infos {
 		entries[i] = info
