@@ -66,19 +66,10 @@ func blankPositions(values []string) (positions []int) {
 	return positions
 }
 
-// without returns the values except those at the given positions, which are sorted.
+// without deletes the values at the given positions, which are sorted.
 func without(values []string, positions []int) []string {
-	if len(positions) == 0 {
-		return values
+	for _, i := range slices.Backward(positions) {
+		values = slices.Delete(values, i, i+1)
 	}
-
-	kept := make([]string, 0, len(values)-len(positions))
-	for i, value := range values {
-		if len(positions) > 0 && positions[0] == i {
-			positions = positions[1:]
-			continue
-		}
-		kept = append(kept, value)
-	}
-	return kept
+	return values
 }

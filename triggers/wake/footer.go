@@ -28,7 +28,6 @@ func (t *table) take() (tabular.Row, error) {
 		mayBeEmpty := max(len(row.Fields), t.width) > 1 || t.footerRows > 0 // otherwise "" is a value
 		gap = err == nil && mayBeEmpty && tabular.Filled(row.Fields) == 0
 		if !gap {
-			row.Fields = slices.Clone(row.Fields)
 			t.ahead = append(t.ahead, record{row, err})
 		}
 	}

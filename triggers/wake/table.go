@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -67,7 +66,7 @@ func (o TableOptions) hints() (tabular.Hints, error) {
 	return h, nil
 }
 
-// A rowReader returns the next record of a file. Its fields are valid until the next call.
+// A rowReader returns the next record of a file.
 type rowReader func() (tabular.Row, error)
 
 // A record is what a rowReader has returned.
@@ -155,7 +154,8 @@ func (t *table) begin(layout tabular.Layout, o TableOptions) error {
 	header := first.Fields
 	if o.NoHeader {
 		header = make([]string, len(first.Fields))
-		t.ahead = []record{{Row: tabular.Row{Fields: slices.Clone(first.Fields), Line: first.Line}}}
+		first.Gap = false // it does not begin a footer
+		t.ahead = []record{{Row: first}}
 	} else if layout.Width > 0 && tabular.Fits(first.Fields, layout.Width) {
 		header = first.Fields[:layout.Width]
 	}
@@ -191,9 +191,8 @@ func (t *table) each(f func(row map[string]string) error) error {
 	}
 }
 
-// next returns the values of the next row, or io.EOF. They are valid until the next call. Empty
-// rows, comments, a footer and malformed records are skipped; the latter are reported in place of
-// io.EOF.
+// next returns the values of the next row, or io.EOF. Empty rows, comments, a footer and malformed
+// records are skipped; the latter are reported in place of io.EOF.
 func (t *table) next() ([]string, error) {
 	for t.width > 0 {
 		if t.badNum >= maxBad {

@@ -1,44 +1,61 @@
 package tabular
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/csv"
+	"regexp"
 	"strings"
 )
 
-// BareQuote reports whether err is about a quote inside an unquoted value of a single-line record.
-// SplitLine can parse such a record.
-func BareQuote(err error) bool {
-	parse, ok := err.(*csv.ParseError)
-	return ok && parse.Err == csv.ErrBareQuote && parse.StartLine == parse.Line
+// A Reader reads the records of a CSV file.
+type Reader struct {
+	in    *csv.Reader
+	lines *lineReader // the source of in
 }
 
-// SplitLine splits a line that has quotes inside unquoted values, as in 5" pipe,2. It returns nil
+// NewReader returns a reader of a text that begins after skipped lines.
+func NewReader(r *bufio.Reader, skipped int, separator rune, spaced bool) *Reader {
+	lines := &lineReader{r: r, blank: skipped}
+	in := csv.NewReader(lines)
+	in.Comma, in.TrimLeadingSpace, in.FieldsPerRecord = separator, spaced, -1
+	return &Reader{in, lines}
+}
+
+// Read returns the next record, or io.EOF. After a *csv.ParseError, the others can still be read.
+func (r *Reader) Read() (row Row, err error) {
+	above := r.lines.count
+	row.Fields, err = r.in.Read()
+	if err == nil {
+		row.Line, _ = r.in.FieldPos(0)
+	} else if bad, ok := err.(*csv.ParseError); ok && bad.Err == csv.ErrBareQuote && bad.StartLine == bad.Line {
+		if fields := splitLine(r.lines.line, r.in.Comma, r.in.TrimLeadingSpace); fields != nil {
+			row.Fields, row.Line, err = fields, bad.Line, nil
+		}
+	}
+	row.Gap = row.Line > above+1
+	return row, err
+}
+
+var quotedValue = regexp.MustCompile(`^"((?:[^"]|"")*)"`)
+
+// splitLine splits a line that has quotes inside unquoted values, as in 5" pipe,2. It returns nil
 // if the line is malformed in another way.
-func SplitLine(text []byte, comma rune, trim bool) (fields []string) {
+func splitLine(text []byte, comma rune, trim bool) (fields []string) {
 	for rest, more := strings.TrimRight(string(text), "\r\n"), true; more; {
 		if trim {
 			rest = strings.TrimLeft(rest, " \t")
 		}
-		value := ""
-		if quoted, ok := strings.CutPrefix(rest, `"`); ok {
-			end := 0
-			for end < len(quoted) && (quoted[end] != '"' || strings.HasPrefix(quoted[end:], `""`)) {
-				if quoted[end] == '"' {
-					end++
-				}
-				end++
-			}
-			if end == len(quoted) {
-				return nil
-			}
-			value, rest = strings.ReplaceAll(quoted[:end], `""`, `"`), quoted[end+1:]
-			if rest != "" && !strings.HasPrefix(rest, string(comma)) {
-				return nil
-			}
-			_, rest, more = strings.Cut(rest, string(comma))
-		} else {
-			value, rest, more = strings.Cut(rest, string(comma))
+		quoted, value := quotedValue.FindStringSubmatch(rest), ""
+		if quoted != nil {
+			rest = rest[len(quoted[0]):]
+		}
+		value, rest, more = strings.Cut(rest, string(comma))
+		switch {
+		case quoted != nil && value != "", strings.HasPrefix(value, `"`):
+			return nil
+		case quoted != nil:
+			value = strings.ReplaceAll(quoted[1], `""`, `"`)
 		}
 		fields = append(fields, value)
 	}
@@ -47,37 +64,58 @@ func SplitLine(text []byte, comma rune, trim bool) (fields []string) {
 
 // sampleRows reads the first records of a sample, stopping at a malformed one. skipped is the
 // number of lines above the sample.
-func sampleRows(sample []byte, comma rune, whole bool, skipped int) []Row {
-	in := csv.NewReader(bytes.NewReader(sample))
-	in.Comma, in.FieldsPerRecord, in.TrimLeadingSpace = comma, -1, spaced(sample, comma)
-	var rows []Row
-	gap := false
-	for len(rows) < SampledRows {
-		if rest := bytes.TrimPrefix(sample[in.InputOffset():], []byte("\r")); bytes.HasPrefix(rest, []byte("\n")) {
-			gap = true
-		}
-		start := in.InputOffset()
-		fields, err := in.Read()
-		line := 0
-		if BareQuote(err) {
-			fields = SplitLine(bytes.TrimLeft(sample[start:in.InputOffset()], "\r\n"), comma,
-				in.TrimLeadingSpace)
-			if fields != nil {
-				line, err = err.(*csv.ParseError).Line, nil
-			}
-		} else if err == nil {
-			line, _ = in.FieldPos(0)
-		}
-		// the last record may be truncated
-		if err != nil || !whole && in.InputOffset() == int64(len(sample)) {
+func sampleRows(sample []byte, comma rune, whole bool, skipped int, spaced bool) (rows []Row) {
+	if !whole { // the last line may be truncated
+		sample = sample[:bytes.LastIndexByte(sample, '\n')+1]
+	}
+	in := NewReader(bufio.NewReader(bytes.NewReader(sample)), skipped, comma, spaced)
+	for gap := false; len(rows) < SampledRows; {
+		row, err := in.Read()
+		if err != nil {
 			break
 		}
-		if len(fields) > 1 && Filled(fields) == 0 {
-			gap = true
-			continue
+		row.Gap = row.Gap || gap
+		gap = len(row.Fields) > 1 && Filled(row.Fields) == 0
+		if !gap {
+			rows = append(rows, row)
 		}
-		rows = append(rows, Row{fields, line + skipped, gap})
-		gap = false
 	}
 	return rows
+}
+
+// lineReader returns at most one line per Read, so that the line in which package csv finds an
+// error is available.
+type lineReader struct {
+	r    *bufio.Reader
+	line []byte // the current line, as far as it has been read
+	rest []byte // the part not yet returned by Read
+
+	blank int // lines above r that are yet to be returned as empty ones
+	count int // lines that Read has begun
+}
+
+// Read implements io.Reader.
+func (l *lineReader) Read(p []byte) (int, error) {
+	if l.blank > 0 { // so that package csv counts them
+		l.blank--
+		l.count++
+		return copy(p, "\n"), nil
+	}
+	if len(l.rest) == 0 {
+		if bytes.HasSuffix(l.line, []byte("\n")) {
+			l.line = l.line[:0]
+		}
+		piece, err := l.r.ReadSlice('\n')
+		if len(piece) == 0 {
+			return 0, err
+		}
+		if len(l.line) == 0 {
+			l.count++
+		}
+		l.line = append(l.line, piece...)
+		l.rest = piece
+	}
+	n := copy(p, l.rest)
+	l.rest = l.rest[n:]
+	return n, nil
 }

@@ -40,7 +40,7 @@ func FindCSV(sample []byte, whole bool, skipped int, h Hints) (Layout, error) {
 	var best, rival *reading
 	for _, separator := range candidates {
 		h.spaced = spaced(sample, separator)
-		r := read(sampleRows(sample, separator, whole, skipped), separator, h)
+		r := read(sampleRows(sample, separator, whole, skipped, h.spaced), separator, h)
 		switch {
 		case len(bytes.Trim(sample, string(separator)+" \r\n")) == 0: // only empty rows
 			return r.Layout, nil
