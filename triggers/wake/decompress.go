@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"compress/gzip"
 	"io"
-	"io/fs"
 )
 
 const gzipMagic = "\x1f\x8b"
@@ -17,7 +16,7 @@ func decompress(r *bufio.Reader) (io.Reader, error) {
 	switch string(head) {
 	case gzipMagic:
 		z, err := gzip.NewReader(r)
-		return gzipReader{z}, gzipError(err)
+		return gzipReader{z}, formatError(err)
 	case "\x00\x00":
 		for zeros := -1; zeros != 0; {
 			head, _ = r.Peek(max(1, r.Buffered()))
@@ -33,12 +32,5 @@ type gzipReader struct{ *gzip.Reader }
 
 func (r gzipReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
-	return n, gzipError(err)
-}
-
-func gzipError(err error) error {
-	if _, ok := err.(*fs.PathError); ok || err == nil || err == io.EOF {
-		return err
-	}
-	return &badRecord{err}
+	return n, formatError(err)
 }

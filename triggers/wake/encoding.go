@@ -98,6 +98,7 @@ func refuseUTF8(r *bufio.Reader, named *charset) io.Reader {
 	return &utf8Guard{r: r, name: named.name, sharesASCII: letter == "a"}
 }
 
+// A utf8Guard passes on ASCII, and examines the text at the first other byte.
 type utf8Guard struct {
 	r           *bufio.Reader
 	name        string // of the encoding
@@ -115,11 +116,10 @@ func (g *utf8Guard) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	differs := func(b byte) bool { return b >= utf8.RuneSelf || !g.sharesASCII }
-	switch i := slices.IndexFunc(next, differs); {
-	case i < 0:
-		return g.r.Read(p[:len(next)])
-	case i > 0:
+	if i := slices.IndexFunc(next, differs); i > 0 {
 		return g.r.Read(p[:i])
+	} else if i < 0 {
+		return g.r.Read(p[:len(next)])
 	}
 
 	sample, err := g.r.Peek(min(sampleSize, g.r.Size()))

@@ -126,14 +126,14 @@ func unknownImage(head []byte) string {
 }
 
 func (c *Context) decodeImage(f *File, format imageFormat) (image.Image, error) {
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return nil, err
+	fromStart := func() io.Reader {
+		whole := io.NewSectionReader(inPlace{f}, 0, f.Size())
+		if format.name == "TIFF" {
+			return whole
+		}
+		return bufio.NewReader(whole)
 	}
-	var r io.Reader = bufio.NewReader(f)
-	if format.name == "TIFF" {
-		r = inPlace{f}
-	}
-	cfg, err := format.config(r)
+	cfg, err := format.config(fromStart())
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
 	}
@@ -155,16 +155,10 @@ func (c *Context) decodeImage(f *File, format imageFormat) (image.Image, error) 
 			"the limits are %d pixels and 3/4 of the memory budget",
 			ErrImageTooLarge, cfg.Width, cfg.Height, pixels*size>>20, MaxPixels)
 	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return nil, err
-	}
 	if pixels*size >= largeAlloc {
 		debug.FreeOSMemory()
 	}
-	if format.name != "TIFF" {
-		r = bufio.NewReader(f)
-	}
-	img, err := format.decode(r)
+	img, err := format.decode(fromStart())
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
 	}
@@ -175,8 +169,8 @@ func (c *Context) decodeImage(f *File, format imageFormat) (image.Image, error) 
 // kills a worker that exceeds its memory budget, even if the excess is garbage.
 const largeAlloc = 8 << 20
 
-// inPlace gives the TIFF decoder random access to the file; otherwise the decoder would buffer all
-// of it in memory. Small reads are served from the file's read-ahead buffer.
+// inPlace gives a decoder random access to the file, without which that of TIFF would buffer all of
+// it in memory. Small reads are served from the file's read-ahead buffer.
 type inPlace struct{ *File }
 
 func (f inPlace) ReadAt(p []byte, off int64) (int, error) {
@@ -215,46 +209,29 @@ func bytesPerPixel(m color.Model) int64 {
 // samples per pixel, 1 to 4.
 func jpegBytesPerPixel(f *File) int64 {
 	const limit = 15
-	head := make([]byte, 19)
-	for at := int64(2); ; {
-		n, err := f.ReadAt(head, at)
-		if n < len(head) && err != nil || head[0] != 0xff {
-			return limit
-		}
-		kind, size := head[1], int64(head[2])<<8|int64(head[3])
-		if kind < 0xc0 || kind > 0xc2 {
-			at += 2 + size
-			continue
-		}
-		samples := int64(head[9])
-		if samples == 3 && head[11] == 0x22 { // 4:2:0 chroma subsampling
-			samples = 2 // 1.5, rounded up
-		}
-		if kind == 0xc2 {
-			samples *= 5
-		}
-		return samples
+	r := &fieldReader{f: f}
+	frame := r.at(findSegment(r, func(s []byte) bool { return 0xc0 <= s[1] && s[1] <= 0xc2 }), 12)
+	if r.err != nil {
+		return limit
 	}
+	samples := int64(frame[9])
+	if samples == 3 && frame[11] == 0x22 { // 4:2:0 chroma subsampling
+		samples = 2 // 1.5, rounded up
+	}
+	if frame[1] == 0xc2 {
+		samples *= 5
+	}
+	return samples
 }
 
-func shrink(img image.Image, max int) image.Image {
+func shrink(img image.Image, side int) image.Image {
 	b := img.Bounds()
-	w, h := b.Dx(), b.Dy()
-	if w <= max && h <= max {
+	longer := max(b.Dx(), b.Dy())
+	if longer <= side {
 		return img
 	}
-	if w >= h {
-		w, h = max, (h*max+w/2)/w
-	} else {
-		w, h = (w*max+h/2)/h, max
-	}
-	if w < 1 {
-		w = 1
-	}
-	if h < 1 {
-		h = 1
-	}
-	dst := image.NewRGBA(image.Rect(0, 0, w, h))
+	scaled := func(length int) int { return max(1, (length*side+longer/2)/longer) }
+	dst := image.NewRGBA(image.Rect(0, 0, scaled(b.Dx()), scaled(b.Dy())))
 	draw.ApproxBiLinear.Scale(dst, dst.Bounds(), img, b, draw.Src, nil)
 	return dst
 }

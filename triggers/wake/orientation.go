@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"golang.org/x/image/draw"
+	"golang.org/x/image/math/f64"
 )
 
 // orientation returns the EXIF orientation of an image, 1 to 8. It returns 1 if the EXIF data is
@@ -71,6 +72,11 @@ func (r *fieldReader) none() int64 {
 const exifMark = "Exif\x00\x00"
 
 func exifInJPEG(r *fieldReader) int64 {
+	return 10 + findSegment(r, func(s []byte) bool { return s[1] == 0xe1 && string(s[4:]) == exifMark })
+}
+
+// findSegment returns the offset of the first segment of a JPEG whose first ten bytes match.
+func findSegment(r *fieldReader, matches func(start []byte) bool) int64 {
 	for off := int64(2); ; { // segments: 0xff, marker, length (including itself)
 		s := r.at(off, 10)
 		size := int64(binary.BigEndian.Uint16(s[2:]))
@@ -80,8 +86,8 @@ func exifInJPEG(r *fieldReader) int64 {
 		case s[1] == 0xff: // padding
 			off++
 			continue
-		case s[1] == 0xe1 && string(s[4:]) == exifMark:
-			return off + 10
+		case matches(s):
+			return off
 		}
 		off += 2 + size
 	}
@@ -124,27 +130,16 @@ func upright(img image.Image, orientation int) image.Image {
 	if orientation == 1 {
 		return img
 	}
-	w, h := img.Bounds().Dx(), img.Bounds().Dy()
-	src := image.NewRGBA(image.Rect(0, 0, w, h))
-	draw.Draw(src, src.Bounds(), img, img.Bounds().Min, draw.Src)
-	dst := image.NewRGBA(src.Bounds())
+	size := img.Bounds().Size()
+	w, h := float64(size.X), float64(size.Y)
+	toUpright := [...]f64.Aff3{ // the factors of x, y and 1 for the new x, and then for the new y
+		2: {-1, 0, w, 0, 1, 0}, 3: {-1, 0, w, 0, -1, h}, 4: {1, 0, 0, 0, -1, h},
+		5: {0, 1, 0, 1, 0, 0}, 6: {0, -1, h, 1, 0, 0}, 7: {0, -1, h, -1, 0, w}, 8: {0, 1, 0, -1, 0, w},
+	}[orientation]
 	if orientation >= 5 {
-		dst = image.NewRGBA(image.Rect(0, 0, h, w))
+		size.X, size.Y = size.Y, size.X
 	}
-	for y := range dst.Bounds().Dy() {
-		for x := range dst.Bounds().Dx() {
-			fromX, fromY := x, y
-			if orientation >= 5 {
-				fromX, fromY = y, x
-			}
-			if orientation == 2 || orientation == 3 || orientation == 7 || orientation == 8 {
-				fromX = w - 1 - fromX
-			}
-			if orientation == 3 || orientation == 4 || orientation == 6 || orientation == 7 {
-				fromY = h - 1 - fromY
-			}
-			dst.SetRGBA(x, y, src.RGBAAt(fromX, fromY))
-		}
-	}
+	dst := image.NewRGBA(image.Rectangle{Max: size})
+	draw.NearestNeighbor.Transform(dst, toUpright, img, img.Bounds(), draw.Src, nil)
 	return dst
 }

@@ -6,12 +6,12 @@ import (
 	"cmp"
 	"encoding/csv"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"regexp"
-	"strings"
 	"unicode/utf8"
 )
 
@@ -208,24 +208,18 @@ func object(d *json.Decoder) (keys []string, values map[string]string, err error
 			return nil, nil, noEOF(err)
 		}
 		key := t.(string) // keys are always strings
-		var raw json.RawMessage
+		var raw jsontext.Value
 		if err := d.Decode(&raw); err != nil {
 			return nil, nil, noEOF(err)
 		}
-		text := string(raw)
-		switch {
-		case text == "null":
-			text = ""
-		case raw[0] == '"':
-			if err := json.Unmarshal(raw, &text); err != nil {
-				return nil, nil, err
-			}
-		case raw[0] == '{' || raw[0] == '[':
-			var b bytes.Buffer
-			if err := json.Compact(&b, raw); err != nil {
-				return nil, nil, err
-			}
-			text = b.String()
+		text := ""
+		if raw.Kind() == '"' || raw.Kind() == 'n' { // null leaves it empty
+			err = json.Unmarshal(raw, &text)
+		} else if err = raw.Compact(); err == nil {
+			text = string(raw)
+		}
+		if err != nil {
+			return nil, nil, err
 		}
 		if _, ok := values[key]; !ok {
 			keys = append(keys, key)
@@ -248,21 +242,8 @@ func noEOF(err error) error {
 func objects[T any](r *bufio.Reader, decode func(*json.Decoder) (T, error), each func(T) error) error {
 	d := json.NewDecoder(r)
 	d.UseNumber()
-	array := false
-	for {
-		b, err := r.Peek(1)
-		if err == io.EOF {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		if !strings.ContainsRune(" \t\r\n", rune(b[0])) {
-			array = b[0] == '['
-			break
-		}
-		r.Discard(1) // cannot fail after Peek
-	}
+	head, _, _ := sampleOf(r) // the next read returns any error again
+	array := bytes.HasPrefix(bytes.TrimLeft(head, " \t\r\n"), []byte("["))
 	if array {
 		if _, err := d.Token(); err != nil {
 			return err
@@ -360,6 +341,18 @@ func (b *badRecord) Error() string { return b.err.Error() }
 
 // format returns the error as callers get it.
 func (b *badRecord) format() error { return fmt.Errorf("%w: %w", ErrFormat, b.err) }
+
+// formatError tells the errors of a malformed archive or workbook from those of reading its file.
+// An error that concerns only one record stays as it is.
+func formatError(err error) error {
+	if read, ok := errors.AsType[*fs.PathError](err); ok {
+		return read
+	}
+	if err == nil || err == io.EOF || isMalformed(err) {
+		return err
+	}
+	return &badRecord{err}
+}
 
 // lines calls each for every line, with its number, starting at 1. Lines are truncated to limit
 // bytes; 0 means no limit.

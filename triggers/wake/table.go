@@ -136,7 +136,7 @@ func (t *table) begin(layout tabular.Layout, o TableOptions) error {
 	}
 
 	first, err := t.read()
-	for first.Line < layout.Line && (err == nil || isSkippedCell(err, layout.Line)) {
+	for first.Line < layout.Line && (err == nil || isMalformed(err)) {
 		first, err = t.read()
 	}
 	isPastEnd := err == io.EOF || err == nil && layout.Width == 0 && tabular.Filled(first.Fields) == 0
@@ -163,12 +163,6 @@ func (t *table) begin(layout tabular.Layout, o TableOptions) error {
 	t.width = len(header)
 	t.unnamed = blankPositions(header)
 	return nil
-}
-
-// isSkippedCell reports whether err is about a cell above the given row of a worksheet.
-func isSkippedCell(err error, row int) bool {
-	cell, ok := err.(*xlsx.CellError)
-	return ok && cell.Row < row
 }
 
 // each calls f for every row.

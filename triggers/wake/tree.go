@@ -63,19 +63,15 @@ func (c *Context) mkdirAll(p string) error {
 // ReadDir returns the entries of a directory, sorted by name. An entry for a symbolic link
 // describes the link itself.
 func (c *Context) ReadDir(name string) ([]FileInfo, error) {
-	p, err := c.begin("readdir", name)
-	if err != nil {
-		return nil, err
-	}
-	var all []FileInfo
+	return c.fromPath("readdir", name, c.readDir)
+}
+
+func (c *Context) readDir(p string) (all []FileInfo, _ error) {
 	after := ""
 	for {
 		page, err := c.host.ReadDir(p, after, dirPage)
-		if err != nil {
-			return nil, pathErr("readdir", name, err)
-		}
-		if len(page) == 0 {
-			return all, nil
+		if err != nil || len(page) == 0 {
+			return all, err
 		}
 		for _, a := range page {
 			all = append(all, FileInfo{a})
@@ -84,7 +80,7 @@ func (c *Context) ReadDir(name string) ([]FileInfo, error) {
 		if last := page[len(page)-1].Name; last > after {
 			after = last
 		} else {
-			return nil, pathErr("readdir", name, ErrIO)
+			return nil, ErrIO
 		}
 		if len(page) < dirPage {
 			return all, nil
@@ -265,11 +261,8 @@ func (d *ioDir) ReadDir(n int) ([]fs.DirEntry, error) {
 		d.rest, d.read = all, true
 	}
 	if n <= 0 {
-		all := d.rest
-		d.rest = nil
-		return all, nil
-	}
-	if len(d.rest) == 0 {
+		n = len(d.rest)
+	} else if len(d.rest) == 0 {
 		return nil, io.EOF
 	}
 	n = min(n, len(d.rest))

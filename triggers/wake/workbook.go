@@ -4,9 +4,6 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"slices"
 
 	"github.com/wakefs/wakefs/triggers/wake/internal/tabular"
 	"github.com/wakefs/wakefs/triggers/wake/internal/xlsx"
@@ -20,7 +17,7 @@ func (c *Context) Sheets(name string) (sheets []string, err error) {
 		if err != nil {
 			return err
 		}
-		sheets = sheetNames(book)
+		sheets = sheetNames(book.Sheets)
 		return nil
 	})
 	return sheets, err
@@ -65,77 +62,46 @@ func openBook(f source, r *bufio.Reader) (*xlsx.Book, error) {
 		return nil, &badRecord{errors.New("it is an .xls file, or has a password; save it as .xlsx or CSV, without one")}
 	}
 	book, err := xlsx.Open(f, f.Size())
-	return book, bookError(err)
+	return book, formatError(err)
 }
 
-// bookError tells the errors of a malformed workbook from those of reading its file.
-func bookError(err error) error {
-	if read, ok := errors.AsType[*fs.PathError](err); ok {
-		return read
-	}
-	if _, cell := err.(*xlsx.CellError); cell || err == nil || err == io.EOF {
-		return err
-	}
-	return &badRecord{err}
-}
-
-func sheetNames(book *xlsx.Book) (names []string) {
-	for _, s := range book.Sheets {
+func sheetNames(sheets []xlsx.Info) (names []string) {
+	for _, s := range sheets {
 		names = append(names, s.Name)
 	}
 	return names
 }
 
 // openWorkbook finds the table in a worksheet, and returns a reader of the sheet's rows.
-func openWorkbook(f source, r *bufio.Reader, sheet string, h tabular.Hints) (rowReader, tabular.Layout, error) {
+func openWorkbook(f source, r *bufio.Reader, sheet string, h tabular.Hints) (_ rowReader, l tabular.Layout, err error) {
 	book, err := openBook(f, r)
 	if err != nil {
-		return nil, tabular.Layout{}, err
-	}
-	if sheet == "" {
-		return openDefaultSheet(book, h)
-	}
-	return openSheet(book, sheet, h)
-}
-
-func openSheet(book *xlsx.Book, name string, h tabular.Hints) (_ rowReader, l tabular.Layout, err error) {
-	i := slices.IndexFunc(book.Sheets, func(s xlsx.Info) bool { return s.Name == name || name == "" && !s.Hidden })
-	if i < 0 {
-		return nil, l, &badRecord{fmt.Errorf("it has no sheet %q, only %q", name, sheetNames(book))}
-	}
-	sheet, err := book.Sheet(book.Sheets[i])
-	if err != nil {
-		return nil, l, bookError(err)
+		return nil, l, err
 	}
 
-	rows := &sheetRows{sheet: sheet}
-	if l, err = tabular.Find(rows.sample(h.Line), h); err != nil {
-		return nil, l, &badRecord{err}
-	}
-	return rows.read, l, nil
-}
-
-// openDefaultSheet opens the first visible sheet. That may be a cover sheet, so it names the others
-// in the log, or in the error.
-func openDefaultSheet(book *xlsx.Book, h tabular.Hints) (rowReader, tabular.Layout, error) {
-	var visible []string
+	var matching []xlsx.Info
 	for _, s := range book.Sheets {
-		if !s.Hidden {
-			visible = append(visible, s.Name)
+		if s.Name == sheet || sheet == "" && !s.Hidden {
+			matching = append(matching, s)
 		}
 	}
-
-	rows, l, err := openSheet(book, "", h)
-	if len(visible) < 2 {
-		return rows, l, err
+	if len(matching) == 0 {
+		return nil, l, &badRecord{fmt.Errorf("it has no sheet %q, only %q", sheet, sheetNames(book.Sheets))}
 	}
 
-	note := fmt.Sprintf("this is the sheet %q; to read one of %q, %s", visible[0], visible[1:], tabular.Set("Sheet"))
-	if _, malformed := err.(*badRecord); malformed {
-		err = &badRecord{fmt.Errorf("%v; %s", err, note)}
+	rows := &sheetRows{}
+	if rows.sheet, err = book.Sheet(matching[0]); err == nil {
+		l, err = tabular.Find(rows.sample(h.Line), h)
 	}
-	l.Notes = append(l.Notes, note)
-	return rows, l, err
+	if len(matching) > 1 { // the first may be a cover sheet
+		note := fmt.Sprintf("this is the sheet %q; to read one of %q, %s",
+			matching[0].Name, sheetNames(matching[1:]), tabular.Set("Sheet"))
+		l.Notes = append(l.Notes, note)
+		if err != nil {
+			err = fmt.Errorf("%w; %s", err, note)
+		}
+	}
+	return rows.read, l, formatError(err)
 }
 
 // sheetRows gives the rows of a worksheet the same width, as saving it as CSV would. That is the
@@ -191,5 +157,5 @@ func (s *sheetRows) read() (tabular.Row, error) {
 	if r.err == nil && !tabular.Fits(r.Fields, s.width) {
 		r.err = &xlsx.CellError{Row: r.Line, Column: len(r.Fields), Problem: "is in a column without a name; give it one in the header"}
 	}
-	return r.Row, bookError(r.err)
+	return r.Row, formatError(r.err)
 }

@@ -1,9 +1,9 @@
 package waketest
 
 import (
+	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"io/fs"
 	"sync"
 	"time"
@@ -82,7 +82,7 @@ func (c *conn) Close() error {
 // pipe is one direction of a connection, with a buffer of any size.
 type pipe struct {
 	changed *sync.Cond // its lock guards the other fields
-	data    []byte
+	data    bytes.Buffer
 	closed  bool
 }
 
@@ -91,15 +91,10 @@ func newPipe() *pipe { return &pipe{changed: sync.NewCond(new(sync.Mutex))} }
 func (p *pipe) read(b []byte) (int, error) {
 	p.changed.L.Lock()
 	defer p.changed.L.Unlock()
-	for len(p.data) == 0 && !p.closed {
+	for p.data.Len() == 0 && !p.closed {
 		p.changed.Wait()
 	}
-	if len(p.data) == 0 {
-		return 0, io.EOF
-	}
-	n := copy(b, p.data)
-	p.data = p.data[n:]
-	return n, nil
+	return p.data.Read(b) // io.EOF if it is empty
 }
 
 func (p *pipe) write(b []byte) (int, error) {
@@ -108,9 +103,8 @@ func (p *pipe) write(b []byte) (int, error) {
 	if p.closed {
 		return 0, fs.ErrClosed
 	}
-	p.data = append(p.data, b...)
 	p.changed.Broadcast()
-	return len(b), nil
+	return p.data.Write(b)
 }
 
 func (p *pipe) close() {

@@ -26,12 +26,14 @@ func NewReader(r *bufio.Reader, skipped int, separator rune, spaced bool) *Reade
 func (r *Reader) Read() (row Row, err error) {
 	above := r.lines.count
 	row.Fields, err = r.in.Read()
-	if err == nil {
-		row.Line, _ = r.in.FieldPos(0)
-	} else if bad, ok := err.(*csv.ParseError); ok && bad.Err == csv.ErrBareQuote && bad.StartLine == bad.Line {
-		if fields := splitLine(r.lines.line, r.in.Comma, r.in.TrimLeadingSpace); fields != nil {
-			row.Fields, row.Line, err = fields, bad.Line, nil
+	if bad, ok := err.(*csv.ParseError); ok {
+		row.Line = bad.StartLine
+		hasBareQuote := bad.Err == csv.ErrBareQuote && bad.Line == bad.StartLine
+		if fields := splitLine(r.lines.line, r.in.Comma, r.in.TrimLeadingSpace); hasBareQuote && fields != nil {
+			row.Fields, err = fields, nil
 		}
+	} else if err == nil {
+		row.Line, _ = r.in.FieldPos(0)
 	}
 	row.Gap = row.Line > above+1
 	return row, err

@@ -3,7 +3,7 @@ package xlsx
 import (
 	"encoding/xml"
 	"fmt"
-	"io"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -121,10 +121,10 @@ func (s *Sheet) value(cell *xml.StartElement, stored string, formula bool) (text
 		return strings.ToUpper(strconv.FormatBool(isTrue(stored))), ""
 	case kind == "s":
 		i, err := strconv.Atoi(strings.TrimSpace(stored))
-		if err != nil || i < 0 || i >= s.shared.count {
+		if err != nil || i < 0 || i >= len(s.shared.ends)-1 {
 			return "", "refers to a text that the workbook lacks"
 		}
-		return s.shared.at(i), ""
+		return s.shared.text[s.shared.ends[i]:s.shared.ends[i+1]], ""
 	}
 	var f format
 	if style, _ := strconv.Atoi(attr(cell, "s")); style >= 0 && style < len(s.formats) { // 0 if absent
@@ -133,79 +133,38 @@ func (s *Sheet) value(cell *xml.StartElement, stored string, formula bool) (text
 	return f.apply(strings.TrimSpace(stored), s.from1904), ""
 }
 
-// sharedStrings is the table of the texts that cells refer to. It is kept in blocks, so that
-// growing it copies little.
+// sharedStrings is the table of the texts that cells refer to.
 type sharedStrings struct {
-	blocks []*block
-	count  int
-}
-
-const blockStrings = 256
-
-type block struct {
 	text string
-	ends [blockStrings + 1]uint32 // string i is text[ends[i]:ends[i+1]]
-}
-
-func (t *sharedStrings) at(i int) string {
-	b, k := t.blocks[i/blockStrings], i%blockStrings
-	return b.text[b.ends[k]:b.ends[k+1]]
+	ends []uint32 // string i is text[ends[i]:ends[i+1]]
 }
 
 func (b *Book) readShared() (table sharedStrings, err error) {
-	p, err := b.open(b.shared)
-	if err != nil {
-		return table, err
-	}
-	var pending []byte
-	last := &block{}
-	for size := 0; ; {
-		t, err := p.token()
-		if err == io.EOF {
-			last.text = string(pending)
-			return table, nil
-		}
-		if err != nil {
-			return table, err
-		}
-		if e, ok := t.(xml.StartElement); !ok || e.Name.Local != "si" {
-			continue
+	var all strings.Builder
+	all.Grow(int(min(b.parts[b.shared].UncompressedSize64, maxShared))) // growing later would copy it
+	table.ends = []uint32{0}
+	err = b.scan(b.shared, func(p *part, e *xml.StartElement) error {
+		if e.Name.Local != "si" {
+			return nil
 		}
 		text, _, err := p.text()
-		if err != nil {
-			return table, err
+		if all.Len()+len(text)+4*len(table.ends) > maxShared {
+			return fmt.Errorf("the workbook has more than %d MiB of distinct texts; save the sheet as CSV", maxShared>>20)
 		}
-		size += len(text) + 4
-		if size > maxShared {
-			return table, fmt.Errorf("the workbook has more than %d MiB of distinct texts; save the sheet as CSV", maxShared>>20)
-		}
-		if table.count%blockStrings == 0 {
-			last.text, pending = string(pending), pending[:0]
-			last = &block{}
-			table.blocks = append(table.blocks, last)
-		}
-		pending = append(pending, unescape(text)...)
-		last.ends[table.count%blockStrings+1] = uint32(len(pending))
-		table.count++
-	}
+		all.WriteString(unescape(text))
+		table.ends = append(table.ends, uint32(all.Len()))
+		return err
+	})
+	table.text = all.String()
+	return table, err
 }
+
+var escaped = regexp.MustCompile(`_x[[:xdigit:]]{4}_`)
 
 // unescape decodes _xHHHH_, which stands for a character that XML cannot hold.
 func unescape(s string) string {
-	if !strings.Contains(s, "_x") {
-		return s
-	}
-	const size = len("_xHHHH_")
-	var out strings.Builder
-	for ; s != ""; s = s[1:] {
-		if len(s) >= size && s[:2] == "_x" && s[size-1] == '_' {
-			if r, err := strconv.ParseUint(s[2:size-1], 16, 16); err == nil {
-				out.WriteRune(rune(r))
-				s = s[size-1:]
-				continue
-			}
-		}
-		out.WriteByte(s[0])
-	}
-	return out.String()
+	return escaped.ReplaceAllStringFunc(s, func(code string) string {
+		r, _ := strconv.ParseUint(code[2:6], 16, 16) // the pattern allows only digits
+		return string(rune(r))
+	})
 }

@@ -112,25 +112,29 @@ func (b *Book) related(from string, f func(id, kind, part string)) error {
 
 // elements calls f for each element of a small part.
 func (b *Book) elements(name string, f func(*xml.StartElement)) error {
+	if file := b.parts[name]; file != nil && file.UncompressedSize64 > maxShared {
+		return fmt.Errorf("%s has %d bytes, more than the limit of %d MiB", name, file.UncompressedSize64, maxShared>>20)
+	}
+	return b.scan(name, func(_ *part, e *xml.StartElement) error {
+		f(e)
+		return nil
+	})
+}
+
+// scan calls f at the start of each element of a part. f may read on.
+func (b *Book) scan(name string, f func(*part, *xml.StartElement) error) error {
 	p, err := b.open(name)
-	if err != nil {
-		return err
-	}
-	if size := b.parts[name].UncompressedSize64; size > maxShared {
-		return fmt.Errorf("%s has %d bytes, more than the limit of %d MiB", name, size, maxShared>>20)
-	}
-	for {
-		t, err := p.token()
-		if err == io.EOF {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
+	for err == nil {
+		var t xml.Token
+		t, err = p.token()
 		if e, ok := t.(xml.StartElement); ok {
-			f(&e)
+			err = f(p, &e)
 		}
 	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
 }
 
 // attr returns the value of an attribute in any namespace, or "".
