@@ -17,10 +17,11 @@ import (
 
 	"github.com/wakefs/wakefs/fs/bytesize"
 	"github.com/wakefs/wakefs/fs/funcapi"
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // Kinds lists the values of Param.Kind.
-var Kinds = []string{"folder", "url", "host", "duration", "size", "schedule", "secret", "oneof"}
+var Kinds = []string{"folder", "url", "host", "duration", "size", "schedule", "secret", "encoding", "oneof"}
 
 // maxValue limits the length of a parameter's value, in bytes.
 const maxValue = 4096
@@ -125,6 +126,8 @@ func checkKind(p *funcapi.Param, value string) (err error) {
 			err = errors.New("give the name of a secret, not its value: up to 64 letters, digits, _, - and ., " +
 				"starting with a letter")
 		}
+	case "encoding":
+		err = errors.Unwrap(wake.NewContext(nil, wake.Invocation{}).SetEncoding(value)) // without Permanent
 	case "oneof":
 		if !slices.Contains(p.OneOf, value) {
 			err = fmt.Errorf("%q is none of %s", value, strings.Join(p.OneOf, ", "))
@@ -189,6 +192,8 @@ func placeholderOf(p *funcapi.Param) string {
 		return "64MiB"
 	case "schedule":
 		return "@daily"
+	case "encoding":
+		return "utf-8"
 	case "oneof":
 		return p.OneOf[0]
 	}

@@ -95,6 +95,7 @@ func TestRefusedParams(t *testing.T) {
 		{onAll, kind("size"), "X: big", "not a size"},
 		{onAll, kind("schedule"), "X: often", "not a valid schedule"},
 		{onAll, kind("secret"), "X: pa$$word", "not its value"},
+		{onAll, kind("encoding"), "X: windows1252", "name one such as utf-8, windows-1252"},
 		{onAll, kind("oneof=a,b"), "X: c", "none of a, b"},
 		{onAll, kind(""), "X: " + strings.Repeat("x", 5000), "longer than 4096"},
 		{onAll, "//wake:param\nvar X int", "X: 1.5", "not a whole number"},
