@@ -377,6 +377,21 @@ func (d *directives) budget(pos token.Pos, args []word) {
 	}
 }
 
+// SplitBudget returns the words in the values of a flag or a setting, whether or not those have
+// been split at their commas. A comma before a digit belongs to a number, as in memory=1,5GiB.
+func SplitBudget(values []string) (words []string) {
+	for _, value := range values {
+		for piece := range strings.SplitSeq(value, ",") {
+			if len(words) > 0 && strings.IndexAny(piece, "0123456789") == 0 {
+				words[len(words)-1] += "," + piece
+			} else {
+				words = append(words, piece)
+			}
+		}
+	}
+	return words
+}
+
 // SetBudget sets one part of a budget from a word such as memory=64MiB. It returns the name of the
 // part, which is empty if the word has no valid one.
 func SetBudget(b *wake.Budget, word string) (key string, err error) {

@@ -247,7 +247,7 @@ func (c *Config) ownerLimits() ([]fs.Limit, error) {
 // ownerBudget parses c.OwnerBudget.
 func (c *Config) ownerBudget() (fs.Budget, error) {
 	var all wake.Budget
-	for _, s := range c.OwnerBudget {
+	for _, s := range script.SplitBudget(c.OwnerBudget) {
 		var one wake.Budget
 		if _, err := script.SetBudget(&one, s); err != nil {
 			return fs.Budget{}, fs.BadConfig("--owner-budget: %v", err)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"testing"
+	"time"
 
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/wire"
@@ -26,5 +27,17 @@ func TestWriteBuffersKeepTheirSize(t *testing.T) {
 		if s.Buffers != bytes || s.Heap-s.Buffers < usual.Heap-usual.Buffers {
 			t.Errorf("with write buffers of %d bytes: %+v", bytes, s)
 		}
+	}
+}
+
+func TestOwnerBudgetWithADecimalComma(t *testing.T) {
+	for _, values := range [][]string{{"cpu=1h", "memory=1", "5GiB"}, {"cpu=1h,memory=1,5GiB"}} {
+		got, err := (&Config{OwnerBudget: values}).ownerBudget()
+		if err != nil || got.Memory != 3<<29 || got.CPU != time.Hour {
+			t.Errorf("%q: %+v, %v", values, got, err)
+		}
+	}
+	if got, err := (&Config{OwnerBudget: []string{""}}).ownerBudget(); err == nil {
+		t.Errorf("an empty value gives %+v", got)
 	}
 }

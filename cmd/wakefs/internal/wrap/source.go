@@ -118,7 +118,7 @@ func (b *builder) directives() (lines []string) {
 	add("allow tcp", strings.TrimSpace, b.o.Servers...)
 	add("append", b.appendGlob, b.o.Append...)
 	add("secret", strings.TrimSpace, b.o.Secrets...)
-	add("budget", strings.TrimSpace, b.o.Budget...)
+	add("budget", strings.TrimSpace, script.SplitBudget(b.o.Budget)...)
 	if b.o.Settle != 0 {
 		lines = append(lines, "settle "+b.o.Settle.String())
 	}
