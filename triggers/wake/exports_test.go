@@ -78,6 +78,7 @@ func TestExports(t *testing.T) {
 		{"an empty row below the header", "a,b,c\n,,\nx,y,\nz,w,\n", "a|b|c\nx|y|\nz|w|", ""},
 		{"no entries, and a footer", "Statement\n\nDate;Text;Amount\n\nEnd of list\n", "", "footer from line 5"},
 		{"labels, no entries, and a balance", "Account;12\nPeriod;May\n\nDate;Text;Amount;Currency\n\nBalance;0\n", "", "footer from line 6"},
+		{"a last row without its number", "n,a,b,c\n1,x,y,z\n,,,\n,u,v,w\n", "n|a|b|c\n1|x|y|z\n|u|v|w", ""},
 		{"groups", "name,city\nAda,Ulm\n\nBob,Bonn\nCy,Rome\n", "name|city\nAda|Ulm\nBob|Bonn\nCy|Rome", ""},
 	} {
 		for _, file := range []string{tt.file, strings.ReplaceAll(tt.file, "\n", "\r\n")} {

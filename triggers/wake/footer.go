@@ -48,13 +48,14 @@ func (t *table) mayBeInFooter() bool {
 }
 
 // isUnlikeRows reports whether a record is a total, has one or two values where most rows have
-// more, or begins with a text where the rows begin with a number or a date.
+// more, or has a text in the first column, where the rows have none.
 func (t *table) isUnlikeRows(fields []string) bool {
-	values, isLabeled := tabular.Filled(fields), tabular.StartsWithText(fields)
+	values := tabular.Filled(fields)
 	if t.rows == 0 {
-		return isLabeled && values < min(t.width, 2)
+		return values < min(t.width, 2) && tabular.StartsWithText(fields)
 	}
-	return tabular.IsTotal(cmp.Or(fields...)) || values < min(t.filled.Usual(), 3) || isLabeled && !t.labeled
+	isLabel := !t.labeled && tabular.StartsWithText(fields[:1])
+	return tabular.IsTotal(cmp.Or(fields...)) || values < min(t.filled.Usual(), 3) || isLabel
 }
 
 // dropFooter reports whether the records that were read ahead, which end the file, are not

@@ -69,10 +69,10 @@ func (c *Context) Grep(name, expr string, each func(Match) error) error {
 //
 // The call's log says what is skipped: a title, labels and comments above the header, and below it
 // comments and a short footer after an empty line. A title or a short footer with as many values as
-// most rows is an error. So is a footer of the table's width, as a spreadsheet saves it: lines after
-// the last empty row that are totals, have one or two values where the rows have more, or begin
-// with a text where the rows do not. Any other row of that width is delivered, even if the log says
-// that it looks like units or totals.
+// most rows is an error. So is a footer of the table's width, as a spreadsheet saves it: the last
+// lines, after an empty row, if half of them are totals, have one or two values where the rows have
+// more, or begin with a text where no row does. Any other row of that width is delivered, even if
+// the log says that it looks like units or totals.
 //
 // A malformed record, such as the last one of a truncated file, is skipped. EachCSV delivers the
 // other rows and then returns ErrFormat with the line number. It gives up after 100 malformed

@@ -91,7 +91,7 @@ type table struct {
 	rows     int           // number of delivered rows
 	last     int           // the line of the last one
 	label    string        // its first value
-	labeled  bool          // one of the first rows begins with a text
+	labeled  bool          // one of the first rows has a text in the first column
 	spaced   bool          // some delivered rows have empty lines between them
 	comments []int         // the line of the first comment, and of the last
 	bad      error         // the error of the first skipped record
@@ -206,7 +206,7 @@ func (t *table) next() ([]string, error) {
 		default:
 			t.filled[tabular.Filled(row.Fields)]++
 			t.spaced = t.spaced || row.Gap && t.rows > 0
-			t.labeled = t.labeled || t.rows < tabular.SampledRows && tabular.StartsWithText(row.Fields)
+			t.labeled = t.labeled || t.rows < tabular.SampledRows && tabular.StartsWithText(row.Fields[:1])
 			t.rows++
 			t.label, t.last = cmp.Or(row.Fields...), row.Line
 			return without(row.Fields[:t.width], t.omitted), nil
