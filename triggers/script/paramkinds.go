@@ -127,7 +127,8 @@ func checkKind(p *funcapi.Param, value string) (err error) {
 				"starting with a letter")
 		}
 	case "encoding":
-		err = errors.Unwrap(wake.NewContext(nil, wake.Invocation{}).SetEncoding(value)) // without Permanent
+		permanent := wake.NewContext(nil, wake.Invocation{}).SetEncoding(value)
+		err = errors.Unwrap(permanent)
 	case "oneof":
 		if !slices.Contains(p.OneOf, value) {
 			err = fmt.Errorf("%q is none of %s", value, strings.Join(p.OneOf, ", "))

@@ -126,7 +126,8 @@ func (g *utf8Guard) Read(p []byte) (int, error) {
 	if err != nil && err != io.EOF {
 		return 0, err
 	}
-	valid, _, err := encoding.UTF8Validator.Transform(make([]byte, len(sample)), sample, false) // its end may be cut
+	const atEOF = false // the sample, or the file, may end within a character
+	valid, _, err := encoding.UTF8Validator.Transform(make([]byte, len(sample)), sample, atEOF)
 	isUTF16 := !g.sharesASCII && slices.Contains(sample, 0)
 	if valid > 0 && err != encoding.ErrInvalidUTF8 && !isUTF16 {
 		return 0, &badRecord{fmt.Errorf("it reads as UTF-8, and would get other letters as %s; %s", g.name, markAdvice)}
