@@ -33,7 +33,7 @@ func TestWriteBuffersKeepTheirSize(t *testing.T) {
 func TestOwnerBudgetWithADecimalComma(t *testing.T) {
 	for _, values := range [][]string{{"cpu=1h", "memory=1", "5GiB"}, {"cpu=1h,memory=1,5GiB"}} {
 		got, err := (&Config{OwnerBudget: values}).ownerBudget()
-		if err != nil || got.Memory != 3<<29 || got.CPU != time.Hour {
+		if err != nil || got.Memory != 3<<29 || got.CPU != int64(time.Hour) {
 			t.Errorf("%q: %+v, %v", values, got, err)
 		}
 	}
