@@ -25,7 +25,7 @@ type Context struct {
 	programCPU         atomic.Int64 // ns used by the programs that have ended
 	large              atomic.Int64 // number of open files that may use a buffer of maxIO bytes
 
-	charset atomic.Pointer[charset] // see SetEncoding
+	charset atomic.Pointer[string] // see SetEncoding
 
 	mu struct {
 		sync.Mutex // leaf lock; never held during a call to the host

@@ -30,27 +30,26 @@ import (
 // "latin-1" and "utf-8-sig", in any case. Another name is a [Permanent] error that matches
 // fs.ErrInvalid.
 func (c *Context) SetEncoding(name string) error {
-	standard := cmp.Or(standardNames[strings.ToLower(name)], name)
-	named, err := htmlindex.Get(standard)
-	if err != nil {
-		named, err = ianaindex.IANA.Encoding(standard) // nil if it has no decoder
-	}
-	if err != nil || named == nil || named == encoding.Replacement {
+	if encodingOf(name) == nil {
 		text := fmt.Sprintf("%.40q is not a known encoding; name one such as utf-8, windows-1252 or shift_jis", name)
 		return Permanent(&contextError{text, fs.ErrInvalid})
 	}
 
-	c.charset.Store(&charset{named, name})
+	c.charset.Store(&name) // scripts must meet no type of x/text, not even in a private field
 	return nil
 }
 
 // standardNames translates the usual names that the standards lack.
 var standardNames = map[string]string{"": "utf-8", "utf-8-sig": "utf-8", "latin-1": "latin1", "cp932": "shift_jis"}
 
-// A charset is an encoding, with the name that SetEncoding was given.
-type charset struct {
-	encoding.Encoding
-	name string
+// encodingOf returns the encoding of a name, or nil.
+func encodingOf(name string) encoding.Encoding {
+	name = cmp.Or(standardNames[strings.ToLower(name)], name)
+	named, err := htmlindex.Get(name)
+	if err != nil || named == encoding.Replacement {
+		named, _ = ianaindex.IANA.Encoding(name) // nil if it is unknown, or has no decoder
+	}
+	return named
 }
 
 // sampleSize is how much of a text is examined for its encoding, line ends and table, in bytes.
@@ -62,13 +61,13 @@ const zeroFree = 256
 
 // newText returns a reader of r as UTF-8, with buffers of size bytes. Every line ending contains
 // \n. Reading fails with a badRecord at the first byte that the encoding does not have. In a log,
-// such bytes stay, or become U+FFFD. unmarked is nil for UTF-8.
-func newText(r io.Reader, size int, unmarked *charset, isLog bool) *bufio.Reader {
+// such bytes stay, or become U+FFFD. unmarked is nil, or a name that SetEncoding has accepted.
+func newText(r io.Reader, size int, unmarked *string, isLog bool) *bufio.Reader {
 	t := &text{encoding: "UTF-8"}
 	var fallback, check transform.Transformer = transform.Nop, encoding.UTF8Validator
-	if unmarked != nil && unmarked.Encoding != unicode.UTF8 {
-		t.encoding, fallback = unmarked.name, unmarked.NewDecoder()
-		r = refuseUTF8(bufio.NewReaderSize(r, min(size, sampleSize)), unmarked)
+	if named := encodingOf(*cmp.Or(unmarked, &t.encoding)); named != unicode.UTF8 {
+		t.encoding, fallback = *unmarked, named.NewDecoder()
+		r = refuseUTF8(bufio.NewReaderSize(r, min(size, sampleSize)), *unmarked)
 	}
 	if isLog {
 		check = transform.Nop
@@ -90,12 +89,12 @@ func newText(r io.Reader, size int, unmarked *charset, isLog bool) *bufio.Reader
 
 // refuseUTF8 returns a reader of a text that is said to be in another encoding than UTF-8. If the
 // text is unmarked UTF-8 too, reading fails before the first character on which the two differ.
-func refuseUTF8(r *bufio.Reader, named *charset) io.Reader {
+func refuseUTF8(r *bufio.Reader, name string) io.Reader {
 	if mark, _ := r.Peek(3); string(mark) == "\ufeff" { // the next read returns any error again
 		return r
 	}
-	letter, _ := named.NewDecoder().String("a") // an error leaves another text
-	return &utf8Guard{r: r, name: named.name, sharesASCII: letter == "a"}
+	letter, _ := encodingOf(name).NewDecoder().String("a") // an error leaves another text
+	return &utf8Guard{r: r, name: name, sharesASCII: letter == "a"}
 }
 
 // A utf8Guard passes on ASCII, and examines the text at the first other byte.

@@ -147,7 +147,7 @@ func TestBytesThatAnEncodingLacks(t *testing.T) {
 		}
 	}
 
-	for _, name := range []string{"ansi", "iso-2022-kr", "utf-7", "windows1252"} {
+	for _, name := range []string{"ansi", "iso-2022-kr", "replacement", "utf-7", "windows1252"} {
 		err := waketest.New(t, nil).SetEncoding(name)
 		if !errors.Is(err, fs.ErrInvalid) || !errors.As(err, new(*wake.PermanentError)) {
 			t.Errorf("%s: %v", name, err)

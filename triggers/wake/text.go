@@ -31,7 +31,7 @@ func (c *Context) DecodeText(data []byte) (string, error) { return decodeText(da
 // DecodeText is like [Context.DecodeText], but text without a byte order mark must be UTF-8.
 func DecodeText(data []byte) (string, error) { return decodeText(data, nil) }
 
-func decodeText(data []byte, unmarked *charset) (string, error) {
+func decodeText(data []byte, unmarked *string) (string, error) {
 	all, err := io.ReadAll(newText(bytes.NewReader(data), sampleSize, unmarked, false))
 	if bad, ok := err.(*badRecord); ok {
 		return "", bad.format()
