@@ -74,7 +74,7 @@ import (
 // process on a mount has a lock on a file that the program opens for writing, or while the leader's
 // own mount has such an SQLite database open for writing.
 //
-// A program has no DNS or UDP, and cannot use a socket that merely lies in a folder that it is
+// A program reaches no server by DNS or UDP, and no socket that merely lies in a folder that it is
 // shown. A rollback does not change it. Scratch space is measured at intervals, and --owner-budget
 // does not cap it. A machine that runs from its initial ramdisk cannot run programs. Debian's
 // Chromium needs //wake:allow path /etc/chromium.d, and --headless --no-sandbox --disable-gpu.
