@@ -197,30 +197,63 @@ func (w *world) editNote(name string, edit func([]byte) []byte) {
 	check(w.t, err)
 }
 
-// linkSignedForPath signs as release 0.10.0 did. publiclink's own test has the cases of time.
-func linkSignedForPath(o *office) {
-	const file = "/earlier/scan"
-	o.folderOf(adaID, "/earlier", 0o755)
-	o.write(adaID, file, "then", 0o644)
-	k := o.addKey(admin.S3Key{Name: "earlier", AllBuckets: true})
-	o.chmod(file, 0o644)
-	token := account.Sign(k.ID, k.Secret, "link "+file, time.Hour)
-	upgraded := time.Now().Unix()
-	o.editNote("links by path ended", func([]byte) []byte { return fs.AppendInt(nil, upgraded) })
-	link := "/public" + file + "?token=" + url.QueryEscape(token.String())
-	o.serves(link, "then")
-	o.serves(strings.Replace(link, "scan", "other", 1), "")
+// awaitNextSecond separates what has happened from a token's time, which is in whole seconds.
+func awaitNextSecond() { time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second))) }
 
-	testkit.Eventually(o.t, "a later second", func() error {
-		if time.Now().Unix() <= upgraded {
-			return fmt.Errorf("it is %d", upgraded)
+// linkSignedForPath signs as release 0.10.0 did. Every other file is older than the links.
+func linkSignedForPath(o *office) {
+	const week = 7 * 24 * time.Hour
+	ordinary := func(dir string) { o.write(adaID, dir+"/in/added", "", 0o644) }
+	cases := []struct {
+		name   string
+		life   time.Duration
+		change func(dir string)
+		serves string
+	}{
+		{"kept", week, ordinary, "then"},
+		{"new mode", week, func(dir string) { o.chmod(dir+"/in/scan", 0o604) }, "then"},
+		{"made anew", week, func(dir string) {
+			o.ada.acts("/delete"+dir+"/in/scan", "confirmed=yes", "Deleted")
+			o.write(adaID, dir+"/in/scan", "later", 0o644)
+		}, ""},
+		{"older file", week, func(dir string) { o.move(adaID, dir+"/other/scan", dir+"/in/scan") }, ""},
+		{"older folder", week, func(dir string) {
+			o.move(adaID, dir+"/in", dir+"/away")
+			o.move(adaID, dir+"/other", dir+"/in")
+		}, ""},
+		{"hard link", week, func(dir string) {
+			o.move(adaID, dir+"/in/scan", dir+"/away")
+			o.link(dir+"/other/scan", dir+"/in/scan")
+		}, ""},
+		// The same token could have been signed for a week, before the file was there.
+		{"short life", time.Hour, ordinary, ""},
+	}
+
+	o.folderOf(adaID, "/earlier", 0o755)
+	for i := range cases {
+		o.write(adaID, fmt.Sprint("/earlier/", i, "/in/scan"), "then", 0o644)
+		o.write(adaID, fmt.Sprint("/earlier/", i, "/other/scan"), "private", 0o644)
+	}
+	o.snapshot("earlier")
+	k := o.addKey(admin.S3Key{Name: "earlier", AllBuckets: true})
+	sign := func(p string, life time.Duration) string {
+		return "/public" + p + "?token=" + url.QueryEscape(account.Sign(k.ID, k.Secret, "link "+p, life).String())
+	}
+	awaitNextSecond()
+	o.serves(strings.Replace(sign("/earlier/0/in/scan", week), "/in/", "/other/", 1), "")
+	o.serves(sign("/.past/earlier/earlier/0/in/scan", week), "")
+
+	for i, c := range cases {
+		o.t.Log(c.name)
+		dir := fmt.Sprint("/earlier/", i)
+		link := sign(dir+"/in/scan", c.life)
+		if c.life == week {
+			o.serves(link, "then")
 		}
-		return nil
-	})
-	o.ada.acts("/delete"+file, "confirmed=yes", "Deleted")
-	o.ada.put(file, 204)
-	o.chmod(file, 0o644)
-	o.serves(link, "")
+		c.change(dir)
+		check(o.t, o.files.Meta().Sync(o.t.Context()))
+		o.serves(link, c.serves)
+	}
 }
 
 // linkStoredWithPath has records as release 0.10.0 stored them.

@@ -221,32 +221,28 @@ func (r *request) openByPath() (_ *userfs.File, err error) {
 	if r.signer, err = r.signerOf(token, r.filePath()); err != nil {
 		return nil, err
 	}
-	ctx, cancel := r.s.withMetaTimeout(r.Context())
-	defer cancel()
-	upgraded, err := publiclink.Upgraded(ctx, r.s.o.Meta)
+	f, err := r.signer.files.Open(r.Context(), r.filePath())
 	if err != nil {
 		return nil, err
 	}
 
-	f, err := r.signer.files.Open(r.Context(), r.filePath())
-	if err == nil && !publiclink.WasSignedFor(token, &f.Attr, upgraded) {
+	ctx, cancel := r.s.withMetaTimeout(r.Context())
+	defer cancel()
+	signed, err := publiclink.WasSignedFor(ctx, r.s.o.Meta, token, r.filePath(), f.Attr.Ino)
+	if !signed {
 		f.Close()
-		return nil, errLinkOver
+		return nil, cmp.Or(err, errLinkOver)
 	}
-	return f, err
+	return f, nil
 }
 
-// adoptEarlierLinks ties the links of release 0.10.0 to what has their paths at the upgrade. The
-// first use of a link does so too, and reports any error.
+// adoptEarlierLinks ties the upload links of release 0.10.0 to the folders that have their paths at
+// the upgrade. The first use of a link does so too, and reports any error.
 func (s *Server) adoptEarlierLinks(ctx context.Context) {
 	adopt := func() error {
 		ctx, cancel := s.withMetaTimeout(ctx)
 		defer cancel()
-		_, err := publiclink.Upgraded(ctx, s.o.Meta)
-		if err == nil {
-			err = s.links.AdoptAll(ctx)
-		}
-		return err
+		return s.links.AdoptAll(ctx)
 	}
 	for statusOf(adopt()) == http.StatusServiceUnavailable {
 		if fs.Sleep(ctx, keepAliveEvery) != nil {

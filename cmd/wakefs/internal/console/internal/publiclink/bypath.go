@@ -2,6 +2,7 @@ package publiclink
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -9,47 +10,32 @@ import (
 )
 
 // Release 0.10.0 and earlier signed a link for a path, and stored nothing. Such a token has its
-// expiry, but not the time of its signing, so that is worked out from the time of the upgrade and
-// from the lives that the form offered.
+// expiry, but not the time of its signing, so only the earliest possible time is certain.
 
-// upgradeNote has the time at which a console first ran without signing paths, in Unix seconds.
-const upgradeNote = "links by path ended"
+// longestLifeByPath is the longest life for which those releases signed a link.
+const longestLifeByPath = 7 * 24 * time.Hour
 
-// offeredLives are in ascending order.
-var offeredLives = []time.Duration{time.Hour, 24 * time.Hour, 7 * 24 * time.Hour}
-
-// Upgraded returns the time of the upgrade. The first call on any node records that time.
-func Upgraded(ctx context.Context, m fs.Meta) (time.Time, error) {
-	for {
-		stored, err := m.Note(ctx, upgradeNote)
+// WasSignedFor reports whether a file certainly had the whole path p when a token was signed for p.
+// Giving a name changes the ctime of the inode and that of the directory. So a name is older than
+// the token if either ctime is, and each name of the path must be.
+func WasSignedFor(ctx context.Context, m fs.Meta, t account.Token, p string, file fs.Ino) (bool, error) {
+	earliest := time.Unix(t.Expires, 0).Add(-longestLifeByPath).UnixNano()
+	at := fs.RootIno
+	for name := range strings.SplitSeq(strings.TrimPrefix(p, "/"), "/") {
+		named, err := m.Lookup(ctx, at, name)
 		if err != nil {
-			return time.Time{}, err
+			return false, err
 		}
-		if len(stored) > 0 {
-			d := fs.Decoder{B: stored}
-			return time.Unix(d.Int(), 0), d.Err
+		dir, err := m.GetAttr(ctx, at) // after the lookup, so that the ctime covers what that has found
+		if err != nil {
+			return false, err
 		}
 
-		put := &fs.PutNote{Name: upgradeNote, Value: fs.AppendInt(nil, time.Now().Unix())}
-		_, err = m.Propose(ctx, &fs.Tx{Ops: []fs.Op{put}}, fs.Committed)
-		if err != nil && fs.KindOf(err) != fs.KindConflict {
-			return time.Time{}, err
+		// The times in a snapshot do not tell whether another snapshot had its name before.
+		if named.Ino.IsPast() || min(named.Ctime, dir.Ctime) >= earliest {
+			return false, nil
 		}
+		at = named.Ino
 	}
-}
-
-// WasSignedFor reports whether a token for a path may serve the file that has the path now. The
-// file must be older than the token, and unchanged since the upgrade: a rename, which may have put
-// the file there, changes its ctime.
-func WasSignedFor(t account.Token, file *fs.Attr, upgraded time.Time) bool {
-	var signed int64 // at the latest, in Unix seconds
-	for _, life := range offeredLives {
-		signed = t.Expires - int64(life.Seconds())
-		if signed <= upgraded.Unix() {
-			break
-		}
-	}
-
-	born, changed := time.Unix(0, file.Btime).Unix(), time.Unix(0, file.Ctime).Unix()
-	return born <= signed && changed <= max(signed, upgraded.Unix())
+	return at == file, nil
 }

@@ -64,27 +64,3 @@ func TestLinksExpireAndMakeRoom(t *testing.T) {
 		}
 	})
 }
-
-func TestPathLinkServesNoLaterFile(t *testing.T) {
-	const week = 7 * 24 * time.Hour
-	upgraded := time.Unix(1_800_000_000, 0)
-	for _, c := range []struct {
-		name                  string
-		life                  time.Duration
-		signed, born, changed time.Duration // from the upgrade
-		serves                bool
-	}{
-		{"its file", time.Hour, -time.Minute, -2 * time.Minute, -2 * time.Minute, true},
-		{"shared before the upgrade", week, -48 * time.Hour, -49 * time.Hour, -time.Hour, true},
-		{"a later file, before the upgrade", week, -48 * time.Hour, -47 * time.Hour, -47 * time.Hour, false},
-		{"a later file, after the upgrade", week, -time.Hour, week - 3*time.Hour, week - 3*time.Hour, false},
-		{"an older file that was moved there", 24 * time.Hour, -time.Hour, -week, time.Minute, false},
-		{"signed by a node that is not upgraded", week, time.Hour, time.Minute, time.Minute, true},
-	} {
-		token := account.Token{Expires: upgraded.Add(c.signed + c.life).Unix()}
-		file := &fs.Attr{Btime: upgraded.Add(c.born).UnixNano(), Ctime: upgraded.Add(c.changed).UnixNano()}
-		if got := WasSignedFor(token, file, upgraded); got != c.serves {
-			t.Errorf("%s: the link serves it: %v", c.name, got)
-		}
-	}
-}
