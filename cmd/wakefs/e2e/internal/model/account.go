@@ -48,13 +48,26 @@ func (m *Model) addAccount(u *user) (*account, error) {
 	if res.StatusCode != http.StatusSeeOther {
 		return nil, fmt.Errorf("%s cannot log in to the console: %s", u.name, res.Status)
 	}
-	return &account{s3test.New("http://"+m.S3, key.ID, key.Secret), browser}, nil
+	return &account{newS3Client(m.S3, key.ID, key.Secret), browser}, nil
+}
+
+// newTransport returns a transport that opens a connection for each request. A node closes an idle
+// connection after a time, and a request that is sent at that moment is lost. DisableKeepAlives
+// would also make the node close first, which can reset the response to a refused upload.
+func newTransport() *http.Transport { return &http.Transport{MaxIdleConnsPerHost: -1} }
+
+func newS3Client(addr, keyID, secret string) *s3test.Client {
+	transport := newTransport()
+	transport.DisableCompression = true
+	c := s3test.New("http://"+addr, keyID, secret)
+	c.HTTP = &http.Client{Transport: transport}
+	return c
 }
 
 func newBrowser() *http.Client {
 	jar, _ := cookiejar.New(nil) // it cannot fail without options
 	return &http.Client{
-		Transport:     &http.Transport{MaxIdleConnsPerHost: 16},
+		Transport:     newTransport(),
 		Jar:           jar,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}

@@ -15,7 +15,6 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/mount/s3/s3test"
 )
 
 // The people of an office get keys and folder tokens, which stay until the seed ends. After each
@@ -88,7 +87,7 @@ func addingKey(person party, isOwn bool) []step {
 		}
 
 		w.cleanups = append(w.cleanups, func() error { return w.removeKey(key[1]) })
-		s3 := s3test.New("http://"+w.S3, key[1], key[2])
+		s3 := newS3Client(w.S3, key[1], key[2])
 		send := func(method, p string) (bool, error) {
 			res, err := s3.Do(context.Background(), method, w.shared(p)[1:], nil)
 			if err == nil && res.Status != http.StatusOK && res.Status != http.StatusForbidden {

@@ -9,7 +9,6 @@ import (
 	"regexp"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/mount/s3/s3test"
 )
 
 // suspendAndResume has a person upload a file, and checks all her ways to it before, during and
@@ -100,7 +99,7 @@ func (s *ways) judge(when string, want openWays) error {
 	if err != nil {
 		return err
 	}
-	object, err := s3test.New("http://"+s.S3, s.key.ID, s.key.Secret).Do(context.Background(), "GET", s.path[1:], nil)
+	object, err := newS3Client(s.S3, s.key.ID, s.key.Secret).Do(context.Background(), "GET", s.path[1:], nil)
 	if err != nil {
 		return err
 	}
