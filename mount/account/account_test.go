@@ -146,7 +146,11 @@ func TestInvitations(t *testing.T) {
 			t.Error("an invitation works twice")
 		}
 		late := invite()
-		time.Sleep(InvitationLife)
+		time.Sleep(7*24*time.Hour - time.Minute)
+		if invited(late) == nil {
+			t.Error("an invitation expires before its seven days are over")
+		}
+		time.Sleep(time.Minute)
 		if invited(late) != nil {
 			t.Error("an invitation does not expire")
 		}

@@ -88,6 +88,10 @@ func (tm *team) invite(name, groups string) {
 	tm.boss.fill("#add-user [name=name]", name)
 	tm.boss.fill("#add-user [name=groups]", groups)
 	tm.boss.click("#add-user button", "Add")
+	if groups != "" && !strings.Contains(tm.ok("user", "list"), groups) {
+		tm.boss.see("dialog", "Make 1 new group?")
+		tm.boss.click("#confirm", "")
+	}
 	tm.desk.open(strings.TrimPrefix(tm.boss.copyable(), tm.boss.site))
 	tm.desk.fill("[name=password]", password)
 	tm.desk.fill("[name=again]", password)

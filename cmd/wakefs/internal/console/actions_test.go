@@ -139,7 +139,7 @@ func otherUsers(w *world) {
 	w.admin.post("/history/quota", "folder=/team&size=1000").want(t, 400, "has no unit")
 	w.admin.post("/history/quota", "folder=/team&size=1000B").want(t, 303, "")
 	v.post("/put/team/large?check=2000", "").want(t, 200, "quota")
-	w.admin.post("/history/quota?remove=yes&folder=/team", "").want(t, 303, "")
+	w.admin.post("/history/quota?remove=yes&folder=/team", "confirmed=yes").want(t, 303, "")
 
 	w.admin.post("/access/key", "name=deep&user=7&buckets=/team/closed").want(t, 400, "lies deeper")
 	w.chmod("/team", 0o750)
@@ -264,7 +264,7 @@ func settings(w *world) {
 	}
 	v.post("/history/quota", "folder=/lab&files=100").want(t, 303, "")
 	v.get("/history").want(t, 200, "of 100<")
-	v.post("/history/quota?remove=yes&folder=/lab", "").want(t, 303, "")
+	v.post("/history/quota?remove=yes&folder=/lab", "confirmed=yes").want(t, 303, "")
 	ask[admin.History](w, "history.set", admin.HistoryRequest{})
 	v.get("/history").want(t, 200, "Deleted files are not kept").want(t, 200, "No folder has one")
 	w.refresh()

@@ -38,18 +38,17 @@ func cluster(r *request) (reply, error) {
 	return &page{template: "cluster", Title: "Cluster", Section: "cluster", Live: true, Data: d}, err
 }
 
-// node returns the node that the URL names, and the problems that are its own.
-func (r *request) node() (admin.Node, []admin.Problem, error) {
+// node returns the node that the URL names, and the status that has the node.
+func (r *request) node() (admin.Node, admin.Status, error) {
 	st, err := r.status()
 	i := slices.IndexFunc(st.Nodes, func(n admin.Node) bool { return n.ID == r.PathValue("node") })
 	if err == nil && i < 0 {
 		err = missing("the cluster has no such node")
 	}
 	if err != nil {
-		return admin.Node{}, nil, err
+		return admin.Node{}, st, err
 	}
-	own := slices.DeleteFunc(slices.Clone(st.Problems), func(p admin.Problem) bool { return p.Node != st.Nodes[i].ID })
-	return st.Nodes[i], own, nil
+	return st.Nodes[i], st, nil
 }
 
 func nodeURL(n *admin.Node) string { return "/cluster/" + url.PathEscape(n.ID) }
@@ -62,20 +61,26 @@ func nodeLabel(n *admin.Node) string {
 }
 
 func nodePage(r *request) (reply, error) {
-	n, problems, err := r.node()
+	n, st, err := r.node()
 	if err != nil {
 		return nil, err
 	}
-	explained, err := call(r, admin.Explain, admin.ExplainRequest{What: n.ID})
+	problems := slices.DeleteFunc(slices.Clone(st.Problems), func(p admin.Problem) bool { return p.Node != n.ID })
+
+	var explained []admin.Explained
+	if st.Leader != "" { // only a leader knows the disks
+		explained, err = call(r, admin.Explain, admin.ExplainRequest{What: n.ID})
+	}
 	var disks []diskScore
 	for _, disk := range explained {
 		disks = append(disks, diskScore{disk})
 	}
 	return &page{template: "node", Title: nodeLabel(&n), Section: "cluster", Live: true, Data: struct {
 		admin.Node
-		Problems part[admin.Problem]
-		Scores   part[diskScore]
-	}{n, paginate(r, "problems", problems, problemsPage), paginate(r, "page", disks, 12)}}, err
+		HasLeader bool
+		Problems  part[admin.Problem]
+		Scores    part[diskScore]
+	}{n, st.Leader != "", paginate(r, "problems", problems, problemsPage), paginate(r, "page", disks, 12)}}, err
 }
 
 func addMachine(r *request) (reply, error) {
@@ -129,9 +134,13 @@ func drain(r *request) (reply, error) {
 	if q.Undo {
 		text, command = "The node takes new data again.", command+" --undo"
 	} else if !r.confirmed() {
+		stored := size(n.Stored)
+		if n.Unresponsive { // it reports no size
+			stored = "the data"
+		}
 		return r.ask("Drain "+nodeLabel(&n)+"?", question{
 			Text: []string{fmt.Sprintf("This moves %s from its %s to the other nodes. It can be removed afterwards.",
-				size(n.Stored), count(n.Disks, "disk"))},
+				stored, count(n.Disks, "disk"))},
 			Command: command, Button: "Drain", Back: nodeURL(&n),
 		}), nil
 	}

@@ -39,6 +39,12 @@ func (n *names) entryName(e acl.Entry) string {
 	return n.UserName(e.ID)
 }
 
+// isBareID reports whether entryName has found no user for an ID, which may then be a slip.
+func isBareID(name string) bool {
+	_, isID := account.ParseID(name)
+	return isID
+}
+
 func (n *names) isHome(p string) bool {
 	for _, a := range n.directory().Users {
 		if a.Home == p {
@@ -81,7 +87,7 @@ func (r *request) mkdirForTeam(p string) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if way.Exposed.Count > 0 && !r.confirmed() {
+	if (way.Exposed.Count > 0 || isBareID(name)) && !r.confirmed() {
 		return r.askAboutSharing(p, name, way, userfs.Exposed{}, fileURL(path.Dir(p))), nil
 	}
 	if err := r.user.files.MkdirClosed(r.Context(), p); err != nil {
@@ -117,7 +123,7 @@ func grantAccess(r *request) (reply, error) {
 		if err != nil {
 			return nil, err
 		}
-		if way.Exposed.Count > 0 || closed.Count > 0 {
+		if way.Exposed.Count > 0 || closed.Count > 0 || isBareID(name) {
 			return r.askAboutSharing(p, name, way, closed, permissionsURL(p)), nil
 		}
 	}
@@ -181,10 +187,14 @@ func (u *user) listHolders(top string, holders []userfs.Holder, use func(userfs.
 	return cmp.Or(strings.Join(names, ", "), "nobody")
 }
 
-// askAboutSharing names what a share would open against expectations: beside the way, and closed
-// folders below it.
+// askAboutSharing names what a share would do against expectations: open something to a stranger,
+// beside the way, or in closed folders below p.
 func (r *request) askAboutSharing(p, name string, way userfs.Passage, closed userfs.Exposed, back string) reply {
 	q := question{Button: "Share anyway", Back: back}
+	if isBareID(name) {
+		q.Text = append(q.Text, "No user or group is named "+name+". This shares with whoever has the user ID "+
+			name+" on a mount, now or later.")
+	}
 	if closed.Count > 0 {
 		q.Text = append(q.Text, "This also opens closed folders or files to "+name+": "+
 			clip(400, strings.Join(listExposed(closed), ", "))+

@@ -88,6 +88,7 @@ func (r *request) file(at place) (reply, error) {
 // for. Otherwise it returns notFound.
 func (r *request) missingFile(p string, notFound error) (reply, error) {
 	d := &fileData{place: placeOf(p, fs.Attr{}), Gone: true}
+	d.findUnlisted(r)
 	if d.addProvenance(r) == nil && (d.newestVersion() != nil || d.Move != nil && d.Move.To != "") {
 		return &page{template: "file", Title: path.Base(p), Section: "files", Live: !d.ShowsMore, Data: d}, nil
 	}

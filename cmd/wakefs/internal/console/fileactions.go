@@ -9,7 +9,10 @@ func mkdir(r *request) (reply, error) {
 	if err := checkName(r.field("name")); err != nil {
 		return nil, err
 	}
-	p := path.Join(r.filePath(), r.field("name"))
+	p, err := r.spell(path.Join(r.filePath(), r.field("name")))
+	if err != nil {
+		return nil, err
+	}
 	if strings.TrimSpace(r.field("with")) != "" {
 		return r.mkdirForTeam(p)
 	}
@@ -43,6 +46,9 @@ func rename(r *request) (reply, error) {
 	r.recordSelection(s)
 	to, err := r.destination(path.Dir(from))
 	if err != nil {
+		return nil, err
+	}
+	if to, err = r.spell(to); err != nil {
 		return nil, err
 	}
 	text := "Renamed " + quotedName(from) + " to " + quotedName(to) + "."

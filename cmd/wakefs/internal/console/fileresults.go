@@ -22,6 +22,7 @@ type fileResult struct {
 	More  bool
 
 	Dismissable bool // it needs a person, and the user may end that
+	Runnable    bool // the user may run the function on it again
 
 	Stages []stageRow // what has become of them
 }
@@ -42,7 +43,10 @@ func (d *fileData) addResults(r *request, p string) error {
 
 	slices.SortStableFunc(list, compareUrgency)
 	for _, o := range list {
-		d.Results = append(d.Results, fileResult{fileOutcome: o, Dismissable: o.State.NeedsPerson() && o.Own && r.user.Author()})
+		d.Results = append(d.Results, fileResult{
+			fileOutcome: o, Runnable: o.OffersRun() && r.user.Author(),
+			Dismissable: o.State.NeedsPerson() && o.Own && r.user.Author(),
+		})
 		if o.State != fs.FileDone && o.State != fs.FileRejected {
 			continue
 		}

@@ -23,8 +23,9 @@ const (
 // A place is what the pages of files and folders have in common.
 type place struct {
 	Path      string
-	Crumbs    []string // the paths of the nearest folders above it, without the root
-	Deep      bool     // there are more
+	Crumbs    []string        // the paths of the nearest folders above it, without the root
+	Deep      bool            // there are more
+	Unlisted  map[string]bool // the Crumbs that the user may not list, as on the way to a share
 	Past      bool
 	Trash     bool
 	Present   string // the path that it stands for
@@ -43,6 +44,18 @@ func placeOf(p string, a fs.Attr) place {
 		x.Crumbs = slices.Insert(x.Crumbs, 0, dir)
 	}
 	return x
+}
+
+// findUnlisted sets Unlisted. The page of a folder reports any other error than a refusal.
+func (x *place) findUnlisted(r *request) {
+	if r.user.Viewer() {
+		return
+	}
+	x.Unlisted = map[string]bool{}
+	for _, dir := range x.Crumbs {
+		_, _, err := r.user.files.Names(r.Context(), dir, "", 1)
+		x.Unlisted[dir] = userfs.IsDenied(err)
+	}
 }
 
 func browse(r *request) (reply, error) {
@@ -64,6 +77,7 @@ func browse(r *request) (reply, error) {
 		return r.snapshotsOf(p)
 	}
 	at := placeOf(p, a)
+	at.findUnlisted(r)
 	if p != "/" {
 		dir, err := r.parentAt(path.Dir(p))
 		if err != nil {

@@ -22,6 +22,7 @@ var functionRoutes = []route{
 	{"POST /functions/{name}/enable", author, setDisabled(false)},
 	{"POST /functions/{name}/run", author, runOver},
 	{"POST /functions/{name}/run-needy", author, runNeedy},
+	{"POST /functions/{name}/run-again", author, runAgain},
 	{"POST /functions/{name}/dismiss", author, dismissNeedy},
 	{"POST /functions/{name}/next", author, runNext},
 	{"POST /functions/{name}/cancel-pass", author, cancelPass},

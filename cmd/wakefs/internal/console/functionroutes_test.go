@@ -22,6 +22,7 @@ var functionUses = map[string]use{
 	"POST /functions/{name}/enable":      {scriptKey, "/functions/mine/enable", "", 303},
 	"POST /functions/{name}/run":         {scriptKey, "/functions/mine/run", "over=/**", 200},
 	"POST /functions/{name}/run-needy":   {scriptKey, "/functions/mine/run-needy", "", 200},
+	"POST /functions/{name}/run-again":   {scriptKey, "/functions/mine/run-again?file=/home/none", "", 404},
 	"POST /functions/{name}/dismiss":     {scriptKey, "/functions/mine/dismiss?file=/home/none", "", 404},
 	"POST /functions/{name}/next":        {scriptKey, "/functions/mine/next", "", 400},
 	"POST /functions/{name}/cancel-pass": {scriptKey, "/functions/mine/cancel-pass", "over=/**", 200},

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -105,7 +106,10 @@ func setQuota(r *request) (reply, error) {
 		return nil, invalid("name the folder, such as /home/ada")
 	}
 	dir := path.Clean("/" + r.field("folder"))
-	q, args := admin.QuotaRequest{Path: []byte(dir), Remove: r.field("remove") != ""}, []string{"quota", "add", dir}
+	if r.field("remove") != "" {
+		return r.liftQuota(dir)
+	}
+	q, args := admin.QuotaRequest{Path: []byte(dir)}, []string{"quota", "add", dir}
 	if text := r.field("size"); text != "" {
 		n, err := bytesize.ParseQuota(text)
 		if err != nil {
@@ -120,14 +124,42 @@ func setQuota(r *request) (reply, error) {
 		}
 		q.MaxFiles, args = &n, append(args, "--files", text)
 	}
-	text := "The quota of " + dir + " is set."
-	if q.Remove {
-		text, args = dir+" has no quota any more.", []string{"quota", "remove", dir}
-	} else if q.MaxBytes == nil && q.MaxFiles == nil {
+	if q.MaxBytes == nil && q.MaxFiles == nil {
 		return nil, invalid("give a size, a number of files, or both")
 	}
 	_, err := call(r, admin.Quotas, q)
-	return done("/history", text, admin.CommandLine(args...)), err
+	return done("/history", "The quota of "+dir+" is set.", admin.CommandLine(args...)), err
+}
+
+// liftQuota names the limits that it ends, so that they can be set again.
+func (r *request) liftQuota(dir string) (reply, error) {
+	quotas, err := r.quotasByPath()
+	if err != nil {
+		return nil, err
+	}
+	old := quotas[dir]
+	if old == nil {
+		return nil, missing("this folder has no quota; load the page again")
+	}
+	if err := r.expect("the quota of "+dir, sightOf(old.MaxBytes, old.MaxFiles)); err != nil {
+		return nil, err
+	}
+
+	var limits []string
+	if old.MaxBytes > 0 {
+		limits = append(limits, size(old.MaxBytes))
+	}
+	if old.MaxFiles > 0 {
+		limits = append(limits, count(old.MaxFiles, "file"))
+	}
+	limit, command := cmp.Or(strings.Join(limits, " and "), "none"), admin.CommandLine("quota", "remove", dir)
+	if !r.confirmed() {
+		return r.ask("Lift the quota of "+dir+"?", question{
+			Text: []string{"Its limit is " + limit + "."}, Command: command, Button: "Lift", Danger: true, Back: "/history",
+		}), nil
+	}
+	_, err = call(r, admin.Quotas, admin.QuotaRequest{Path: []byte(dir), Remove: true})
+	return done("/history", dir+" has no quota any more. Its limit was "+limit+".", command), err
 }
 
 // CutShort reports whether history has given way within the last day.

@@ -68,7 +68,9 @@ func leftText(r *admin.RunReport) string {
 	return " Left out: " + count(r.Left, "file") + " that cannot run as it is; its page says what to do."
 }
 
-func dismissNeedy(r *request) (reply, error) {
+// seenOutcome returns what the function of the URL has made of the file in the field "file". That
+// must be as the form's page has shown.
+func (r *request) seenOutcome() (*fileOutcome, error) {
 	f, err := r.function("")
 	if err != nil {
 		return nil, err
@@ -86,11 +88,44 @@ func dismissNeedy(r *request) (reply, error) {
 	if i < 0 {
 		return nil, missing("you may not read this file, or the function has no state for it")
 	}
-	if err := r.expect(quotedName(file), list[i].Seen()); err != nil {
+	return &list[i], r.expect(quotedName(file), list[i].Seen())
+}
+
+func dismissNeedy(r *request) (reply, error) {
+	o, err := r.seenOutcome()
+	if err != nil {
 		return nil, err
 	}
 
-	back, _ := r.attentionList(f.Name)
-	_, err = call(r, admin.DismissFile, admin.DismissRequest{Trigger: f.Name, Path: []byte(file)})
-	return done(back, "Dismissed. The file stays as it is.", admin.CommandLine("function", "dismiss", f.Name, file)), err
+	back, _ := r.attentionList(o.Function)
+	text := "Dismissed. The file stays as it is."
+	if o.CanRun {
+		text += " If it is needed after all, press Run again in its row or on its page."
+	}
+	_, err = call(r, admin.DismissFile, admin.DismissRequest{Trigger: o.Function, Path: []byte(o.Path)})
+	return done(back, text, admin.CommandLine("function", "dismiss", o.Function, o.Path)), err
+}
+
+// runAgain runs a function on one file. That is also the way back from a dismissal.
+func runAgain(r *request) (reply, error) {
+	o, err := r.seenOutcome()
+	if err != nil {
+		return nil, err
+	}
+	if !o.OffersRun() {
+		return nil, invalid("%s cannot run again as it is; its page says what has become of it", quotedName(o.Path))
+	}
+
+	q := admin.StateRunRequest{States: []fs.FileState{o.State}}
+	q.Trigger, q.Over = o.Function, script.LiteralGlob(o.Path)
+	command := admin.CommandLine("function", "run", o.Function, "--state", string(o.State), "--over", q.Over)
+	if !r.confirmed() {
+		return r.ask("Run "+o.Function+" on "+quotedName(o.Path)+" again?", question{
+			Text:    []string{"A file that the function has moved aside goes back to where it was sent."},
+			Command: command, Button: "Run", Back: fileURL(o.Path),
+		}), nil
+	}
+	var last admin.RunReport
+	err = lines(r, admin.RunByState, q, func(report *admin.RunReport) { last = *report })
+	return done(fileURL(path.Dir(o.Path)), "Queued "+count(last.Queued, "file")+"."+leftText(&last), command), err
 }

@@ -18,13 +18,14 @@ import (
 
 // A fileOutcome is what one function has made of one file, as one user may see it.
 type fileOutcome struct {
-	Path     string
-	Function string
-	Own      bool // the user may see the function
-	State    fs.FileState
-	Time     time.Time
-	Call     fs.InvocationID // 0 if there is none
-	CanRun   bool            // a run by its state would take it
+	Path      string
+	Function  string
+	Own       bool // the user may see the function
+	State     fs.FileState
+	Time      time.Time
+	Call      fs.InvocationID // 0 if there is none
+	CanRun    bool            // a run by its state would take it
+	Dismissed bool            // or its event was dropped, which is how a failed file is dismissed
 
 	outcomeWords
 	Reason string // of a rejection
@@ -125,6 +126,11 @@ func (o *fileOutcome) Why() string { return cmp.Or(sentence(o.Reason), o.Note, o
 // Seen returns the sight of one verdict on one version of the file.
 func (o fileOutcome) Seen() sight { return sightOf(o.Function, o.State, o.Call, o.Reason) }
 
+// OffersRun reports whether an author may run the function on this file again.
+func (o fileOutcome) OffersRun() bool {
+	return o.Own && o.CanRun && (o.State.NeedsPerson() || o.Dismissed)
+}
+
 // Tone returns the class of the label.
 func (o *fileOutcome) Tone() string {
 	switch {
@@ -150,7 +156,8 @@ func (r *request) describe(from *admin.Outcome, own bool) fileOutcome {
 	o := fileOutcome{
 		Path: from.ExactPath(), Function: from.Function, Own: own, State: from.State, Time: from.Time.UTC(),
 		Call: from.Invocation, outcomeWords: wordsFor(from, own), Reason: from.Reason,
-		CanRun: !from.Unfinished && from.Cause != fs.CauseLost && !from.Superseded && (!from.Outside || from.SentTo != ""),
+		CanRun:    !from.Unfinished && from.Cause != fs.CauseLost && !from.Superseded && (!from.Outside || from.SentTo != ""),
+		Dismissed: from.Cause == fs.CauseDismissed || from.Cause == fs.CauseDropped,
 	}
 	if own {
 		o.Error = r.user.withoutHidden(from.Error)

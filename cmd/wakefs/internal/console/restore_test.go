@@ -212,7 +212,7 @@ func viewerReplacesNothing(o *office) {
 	key := admin.S3Key{Name: "editor", UID: 6001, GIDs: []uint32{6001}, Buckets: []string{"rules"}}
 	key = ask[admin.NewS3Key](o.world, "s3.key.add", key).S3Key
 	o.admin.acts("/grant/rules", "with=6001&may=change&confirmed=yes", "Shared")
-	o.admin.acts("/grant/rules/policy", "with=6001&may=view", "Shared")
+	o.admin.acts("/grant/rules/policy", "with=6001&may=view&confirmed=yes", "Shared")
 	_, err := s3test.New(o.node.S3Endpoint(), key.ID, key.Secret).OK(o.t.Context(), "PUT", "rules/policy", []byte("new"))
 	check(o.t, err)
 	o.bob.get("/download/rules/policy").want(o.t, 200, "new")

@@ -75,6 +75,7 @@ var siteRoutes = []route{
 	{"POST /users/{user}/suspend", administrator, suspendUser},
 	{"POST /users/{user}/resume", administrator, resumeUser},
 	{"POST /users/{user}/remove", administrator, removeUser},
+	{"POST /groups/remove", administrator, removeGroup},
 
 	{"GET /access", administrator, access},
 	{"POST /access/key", administrator, addKey},

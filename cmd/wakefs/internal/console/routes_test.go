@@ -111,11 +111,12 @@ var siteUses = map[string]use{
 	"GET /users":                 {administrator, "/users", "", 200},
 	"POST /users":                {administrator, "/users", "name=new&role=viewer", 200},
 	"GET /users/{user}":          {administrator, "/users/ada", "", 200},
-	"POST /users/{user}":         {administrator, "/users/new", "role=user&groups=lab", 303},
+	"POST /users/{user}":         {administrator, "/users/new", "role=user&groups=lab&confirmed=yes", 303},
 	"POST /users/{user}/invite":  {administrator, "/users/new/invite", "", 200},
 	"POST /users/{user}/suspend": {administrator, "/users/new/suspend", "", 200},
 	"POST /users/{user}/resume":  {administrator, "/users/new/resume", "", 303},
 	"POST /users/{user}/remove":  {administrator, "/users/new/remove", "", 200},
+	"POST /groups/remove":        {administrator, "/groups/remove?name=lab", "", 200},
 
 	"GET /access":                {administrator, "/access", "", 200},
 	"POST /access/key":           {administrator, "/access/key", "name=new&user=7:8&buckets=home", 200},

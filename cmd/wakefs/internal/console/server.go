@@ -106,6 +106,7 @@ func New(o Options) *Server {
 		s.repairs.observe(&st)
 		return st, err
 	}
+	s.status.heldToEnd = lacksLeader
 	s.activity.fetch = func(ctx context.Context) ([]admin.Activity, error) {
 		return admin.ListActivity.Call(ctx, o.Node, admin.None{})
 	}

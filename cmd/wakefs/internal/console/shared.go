@@ -14,25 +14,27 @@ import (
 // their number. Callers must not modify it.
 type shared[T any] struct {
 	fetch func(context.Context) (T, error)
+	// heldToEnd, unless nil, reports whether a result was still true when its call ended.
+	heldToEnd func(*T) bool
 
 	mu           sync.Mutex
 	newest, last *fetched[T] // last has ended; newest may still run
 }
 
 type fetched[T any] struct {
-	begun time.Time
+	asOf  time.Time // when the call began, or see heldToEnd; immutable once it has ended
 	ended chan struct{}
 	value T
 	err   error
 }
 
-// get returns the result of a call that has begun no earlier than since.
+// get returns a result that is not older than since.
 func (s *shared[T]) get(ctx context.Context, since time.Time) (value T, err error) {
 	for {
 		f := s.begin(since)
 		select {
 		case <-f.ended:
-			if !f.begun.Before(since) {
+			if !f.asOf.Before(since) {
 				return f.value, f.err
 			}
 		case <-ctx.Done():
@@ -41,14 +43,14 @@ func (s *shared[T]) get(ctx context.Context, since time.Time) (value T, err erro
 	}
 }
 
-// begin starts a call, unless one runs or has begun late enough, and returns the newest.
+// begin starts a call, unless one runs or the last result is new enough, and returns the newest.
 func (s *shared[T]) begin(since time.Time) *fetched[T] {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f := s.newest; f != nil && (f != s.last || !f.begun.Before(since)) {
+	if f := s.newest; f != nil && (f != s.last || !f.asOf.Before(since)) {
 		return f
 	}
-	f := &fetched[T]{begun: time.Now(), ended: make(chan struct{})}
+	f := &fetched[T]{asOf: time.Now(), ended: make(chan struct{})}
 	s.newest = f
 	go func() {
 		defer close(f.ended)
@@ -57,6 +59,9 @@ func (s *shared[T]) begin(since time.Time) *fetched[T] {
 		f.value, f.err = s.fetch(ctx)
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		if f.err == nil && s.heldToEnd != nil && s.heldToEnd(&f.value) {
+			f.asOf = time.Now()
+		}
 		s.last = f
 	}()
 	return f
@@ -81,6 +86,10 @@ func (s *Server) freshSince() time.Time {
 	return since
 }
 
+// lacksLeader reports whether a status call has waited for a leader until it ended. That takes
+// seconds, so counted from the call's beginning the result would be too old for every page.
+func lacksLeader(st *admin.Status) bool { return st.Leader == "" }
+
 func (r *request) status() (admin.Status, error) {
 	return r.s.status.get(r.Context(), r.s.freshSince())
 }
@@ -95,7 +104,7 @@ func (s *Server) withMetaTimeout(ctx context.Context) (context.Context, context.
 	doubt := time.AfterFunc(doubtAfter, func() {
 		for ctx.Err() == nil {
 			st, err := s.status.get(ctx, s.freshSince())
-			if err == nil && st.Leader == "" && slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.Unresponsive }) {
+			if err == nil && lacksLeader(&st) && slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.Unresponsive }) {
 				cancel()
 			}
 			_ = fs.Sleep(ctx, refreshEvery)
@@ -132,7 +141,7 @@ func (r *request) health() health {
 	defer cancel()
 	_, _ = r.s.status.get(ctx, time.Now().Add(-healthAge)) // the latest result follows
 	f := r.s.status.latest()
-	if f == nil || f.err != nil || time.Since(f.begun) > metaTimeout {
+	if f == nil || f.err != nil || time.Since(f.asOf) > metaTimeout {
 		return health{}
 	}
 	return health{true, len(f.value.Problems), len(f.value.Warnings())}

@@ -79,7 +79,7 @@ func rowsShowReach(o *office) {
 	o.admin.put("/home/ada/gift", 204)
 	o.ada.acts("/mkdir/r", "name=team&with=office", "is ready")
 	o.ada.put("/r/team/notes", 204)
-	o.ada.acts("/grant/home/ada/plans", "with=4242", "Shared")
+	o.ada.acts("/grant/home/ada/plans", "with=4242&confirmed=yes", "Shared")
 	row := regexp.MustCompile(`<bdi>([^<]*)</bdi></a>.*<b class="[^"]+">([^<]*)</b>`)
 	for page, want := range map[string]string{
 		"/r":              "closed private, team shared, all open to all, secret private",

@@ -135,6 +135,10 @@ func (r *request) receive(p string, up userfs.Upload, replace bool) error {
 	if up.Size > maxUpload {
 		return errTooLarge
 	}
+	p, err := r.spell(p)
+	if err != nil {
+		return err
+	}
 	up.Body = &upload{r: up.Body, until: time.Now().Add(maxUploadTime)}
 	up.Renew = func() (*userfs.FS, error) {
 		again := request{Request: r.WithContext(context.WithoutCancel(r.Context())), s: r.s, w: r.w}
@@ -143,7 +147,7 @@ func (r *request) receive(p string, up userfs.Upload, replace bool) error {
 		}
 		return again.user.files, nil
 	}
-	err := r.user.files.Put(r.Context(), p, up, replace)
+	err = r.user.files.Put(r.Context(), p, up, replace)
 	if errors.Is(err, client.ErrNoBuffer) {
 		return refusal{http.StatusTooManyRequests, errors.New("too many of your uploads are under way; try again when some have ended")}
 	}
@@ -163,7 +167,11 @@ func (r *request) modified() time.Time {
 
 // putFolder creates an empty folder of a drop, for the script.
 func putFolder(r *request) (reply, error) {
-	err := r.user.files.MkdirAll(r.Context(), r.filePath())
+	p, err := r.spell(r.filePath())
+	if err != nil {
+		return nil, err
+	}
+	err = r.user.files.MkdirAll(r.Context(), p)
 	if err == nil {
 		r.w.WriteHeader(http.StatusNoContent)
 	}
@@ -200,6 +208,10 @@ func (r *request) checkPut(p string) (answer putCheck) {
 	var length int64
 	if _, err := fmt.Sscan(r.field("check"), &length); err != nil || length > maxUpload {
 		return putCheck{Error: errTooLarge.Error()}
+	}
+	p, err := r.spell(p)
+	if err != nil {
+		return putCheck{Error: r.user.Explain(err)}
 	}
 
 	if err := r.user.files.CheckPut(r.Context(), p, length, true); err != nil {
@@ -259,6 +271,9 @@ func readPath(field io.Reader) (string, error) {
 func checkName(name string) error {
 	if name == "" || name == "." || name == ".." || len(name) > fs.MaxName || strings.ContainsAny(name, "/\x00") {
 		return invalid("%q cannot be a name: it needs 1 to %d bytes, no slash or NUL, and cannot be . or ..", clip(60, name), fs.MaxName)
+	}
+	if isBlank(name) {
+		return invalid("%q cannot be a name: it has only spaces; choose another", clip(60, name))
 	}
 	return nil
 }

@@ -48,15 +48,23 @@ func (r *request) quotasByPath() (map[string]*admin.Quota, error) {
 
 func usersPage(r *request) (reply, error) {
 	rows, err := r.userRows()
+	if err != nil {
+		return nil, err
+	}
 	filter := account.Fold(r.field("q"))
+	groups, err := r.groupRows(filter)
 	rows = slices.DeleteFunc(rows, func(u userRow) bool {
 		return !strings.Contains(u.Name, filter) && !slices.Contains(u.Groups, filter)
 	})
 	return &page{template: "users", Title: "Users", Section: "users", Data: struct {
 		Users        part[userRow]
+		Groups       part[groupRow]
 		Filter       string
 		SingleSignOn bool
-	}{paginate(r, "page", rows, accessPage), filter, r.s.proxy.UserHeader != ""}}, err
+	}{
+		paginate(r, "page", rows, accessPage), paginate(r, "group-page", groups, accessPage),
+		filter, r.s.proxy.UserHeader != "",
+	}}, err
 }
 
 // namedUser returns the user of the URL, who must be as the page of a form has shown.
@@ -117,6 +125,9 @@ func addUser(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	if question, err := r.askAboutNewGroups(q.Groups, "/users"); question != nil || err != nil {
+		return question, err
+	}
 	u, err := call(r, admin.AddUser, q)
 	if err != nil {
 		return nil, err
@@ -161,6 +172,9 @@ func changeUser(r *request) (reply, error) {
 	}
 	if r.user.Is(u.Name) && q.Role != account.Administrator {
 		return nil, invalid("you cannot give up your own role; ask another administrator")
+	}
+	if question, err := r.askAboutNewGroups(q.Groups, "/users/"+u.Name); question != nil || err != nil {
+		return question, err
 	}
 	if q.Home == nil {
 		q.Home, command = new(""), command+" --home ''"

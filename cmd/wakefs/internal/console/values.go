@@ -3,6 +3,7 @@ package console
 import (
 	"errors"
 	"net/http"
+	"path"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs/funcapi"
@@ -64,8 +65,22 @@ func (r *request) inputs(params []funcapi.Param) (inputs []*input) {
 		default:
 			in.Text = value
 		}
+		if in.Problem == nil && in.Kind == "folder" {
+			in.Problem = r.checkFolderValue(in.Text)
+		}
 	}
 	return inputs
+}
+
+// checkFolderValue returns an error if the user finds a file in the place of a folder, or above it.
+// The folder itself need not exist yet.
+func (r *request) checkFolderValue(p string) error {
+	for ; path.IsAbs(p) && p != "/"; p = path.Dir(p) {
+		if a, err := r.user.files.Stat(r.Context(), p); err == nil && a.IsRegular() {
+			return invalid("%s is a file; name a folder", p)
+		}
+	}
+	return nil
 }
 
 // addValues puts the changed inputs into a request. One that has its default again is reset, so

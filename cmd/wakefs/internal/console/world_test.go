@@ -255,6 +255,6 @@ func (v *visitor) accept(invitation, password string) response {
 func (w *world) addUser(form string) *visitor {
 	w.t.Helper()
 	v := &visitor{w: w, name: form}
-	v.accept(w.copied(w.admin.post("/users", form)), password).want(w.t, 303, "")
+	v.accept(w.copied(w.admin.post("/users", form+"&confirmed=yes")), password).want(w.t, 303, "")
 	return v
 }

@@ -4,6 +4,9 @@
 // again. A form or button with data-native is left to the browser. Unless the response leads to
 // another page, the document gets the event "answered" once it is shown. The form gets "done"
 // before a redirect, and "page" with any other page, which it may show in its own way.
+//
+// A form sends one request at a time. That of a button with data-abortable changes nothing, and so
+// another button of the form aborts it.
 
 const parsePage = (html) => new DOMParser().parseFromString(html, "text/html");
 
@@ -106,7 +109,8 @@ const unsure = "Check whether the action has taken effect before you try again."
 async function sendForm(form, button, attribute) {
   const fields = new FormData(form, button), busy = button ?? form;
   let response, page;
-  form.sending = true;
+  const abort = new AbortController();
+  form.sending = { button, abort };
   busy.ariaBusy = "true";
   for (const error of $$(".form-error")) error.remove();
   try {
@@ -115,9 +119,11 @@ async function sendForm(form, button, attribute) {
       headers: { "Wakefs-Script": "yes" },
       body: attribute("enctype") === "multipart/form-data" ? fields : new URLSearchParams(fields),
       redirect: "manual",
+      signal: abort.signal,
     });
     page = parsePage(await response.text());
   } catch {
+    if (abort.signal.aborted) return void (busy.ariaBusy = null);
     showError(form, button, `The node does not answer. ${unsure}`);
   }
   const to = page && response.headers.get("Wakefs-Location");
@@ -127,7 +133,7 @@ async function sendForm(form, button, attribute) {
     navigate(to);
     await new Promise((resolve) => setTimeout(resolve, 5000)); // the user may choose to stay
   }
-  form.sending = false;
+  form.sending = null;
   busy.ariaBusy = null;
   if (to) return;
   if (page) showResponse(form, button, response, page);
@@ -142,7 +148,10 @@ addEventListener("submit", (event) => {
   const native = form.hasAttribute("data-native") || button?.hasAttribute("data-native");
   if (event.defaultPrevented || native || attribute("method") !== "post") return;
   event.preventDefault();
-  if (!form.sending) sendForm(form, button, attribute);
+  const earlier = form.sending;
+  if (earlier && (earlier.button === button || !earlier.button?.hasAttribute("data-abortable"))) return;
+  earlier?.abort.abort();
+  sendForm(form, button, attribute);
 });
 
 document.addEventListener("click", (event) => {

@@ -148,7 +148,7 @@ func (s *Server) Bind(p Parts) {
 	s.users = userHandlers{users: p.Users, consoleURL: p.ConsoleURL, handOver: p.HandOver, homes: homes{
 		files: client.New(client.Options{Meta: p.Session, Stripes: p.Files.Stripes(), Clock: p.Clock}),
 		owner: p.User, clock: p.Clock,
-		setQuota: s.forward.toLeader(wire.Quotas, jsonCall(s.quotas.quota)),
+		quotas: s.forward.toLeader(wire.Quotas, jsonCall(s.quotas.quota)),
 	}}
 	s.users.follow = s.forward.toLeader(followAccountsCall, jsonCall(s.triggers.followAccounts))
 	s.watch = watchHandlers{

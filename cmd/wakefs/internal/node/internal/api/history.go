@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"slices"
@@ -142,8 +143,8 @@ func (h *historyHandlers) snapshotList(ctx context.Context, _ struct{}) (out adm
 }
 
 func (h *historyHandlers) snapshotCreate(ctx context.Context, q admin.SnapshotRequest) (admin.Snapshot, error) {
-	if len(q.Name) == 0 {
-		return admin.Snapshot{}, fs.Errorf("snapshot", fs.KindInvalid, "", "a snapshot needs a name")
+	if len(bytes.TrimSpace(q.Name)) == 0 {
+		return admin.Snapshot{}, fs.Errorf("snapshot", fs.KindInvalid, "", "a snapshot needs a name that is not only spaces")
 	}
 	if err := h.commit(ctx, &fs.Snapshot{Name: string(q.Name)}); err != nil {
 		return admin.Snapshot{}, err

@@ -22,10 +22,10 @@ const (
 
 // homes makes the home folders of users.
 type homes struct {
-	files    *client.Client
-	owner    fs.Cred // of the folders above them
-	setQuota call
-	clock    func() int64
+	files  *client.Client
+	owner  fs.Cred // of the folders above them
+	quotas call
+	clock  func() int64
 }
 
 // cleanHome checks and cleans the path of a home folder, if there is one.
@@ -132,6 +132,31 @@ func (h *homes) limit(ctx context.Context, home string, quota *int64) error {
 	if err != nil {
 		return err
 	}
-	_, err = h.setQuota(ctx, request)
+	_, err = h.quotas(ctx, request)
 	return err
+}
+
+// carriedQuota returns the size limit of a user's former home, for the next home. It returns nil if
+// the former home has no such limit, or if the next has its own.
+func (h *homes) carriedQuota(ctx context.Context, former, next string) (*int64, error) {
+	if former == "" || next == "" {
+		return nil, nil
+	}
+	response, err := h.quotas(ctx, []byte("{}"))
+	if err != nil {
+		return nil, err
+	}
+	var list []admin.Quota
+	if err := json.Unmarshal(response, &list); err != nil {
+		return nil, err
+	}
+
+	limits := map[string]int64{}
+	for _, q := range list {
+		limits[q.Path] = q.MaxBytes
+	}
+	if limits[former] == 0 || limits[next] != 0 {
+		return nil, nil
+	}
+	return new(limits[former]), nil
 }

@@ -112,6 +112,11 @@ func (h *userHandlers) set(ctx context.Context, q admin.UserRequest) (admin.User
 	if err != nil {
 		return admin.User{}, err
 	}
+	if q.Home != nil && q.Quota == nil {
+		if q.Quota, err = h.homes.carriedQuota(ctx, u.Home, *q.Home); err != nil {
+			return admin.User{}, err
+		}
+	}
 	if q.Home != nil || q.Quota != nil {
 		if err := h.homes.provide(ctx, u, *cmp.Or(q.Home, &u.Home), q.Quota); err != nil {
 			return admin.User{}, err
