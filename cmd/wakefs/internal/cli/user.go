@@ -127,7 +127,7 @@ func newUserSet() *cobra.Command {
 		Use:   "set NAME",
 		Short: "Change a user's role, groups, home folder or quota",
 		Long: `Change a user. What is not given stays as it is. --group replaces all groups, and --group ""
-removes them. No files move to a new home folder.`,
+removes them. A new home folder gets the size limit of the former one, but no files.`,
 		Example: "  wakefs user set ada --group lab --group office",
 	}
 	c.complete(cmd, admin.SetUser, printUser)
