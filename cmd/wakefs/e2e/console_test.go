@@ -257,6 +257,10 @@ func TestConsoleDuringOutage(t *testing.T) {
 	first.start()
 	b.await(`window.sameDocument && document.querySelector("#away").hidden`)
 	b.see("#verdict h1", addr+") is unreachable")
+	b.open("/cluster")
+	b.see("#nodes tr:has(.state.bad)", "not known while it is unreachable")
+	b.await(`!/failed|\b0 B/.test(document.querySelector("#nodes tr:has(.state.bad)").textContent)`)
+	b.open("/")
 
 	second.kill()
 	b.see("#verdict h1", "There is no quorum")

@@ -130,6 +130,7 @@ func TestUsersInACluster(t *testing.T) {
 	readByS3(leader, "backup", secret, 403)
 	boss.want(leader, "/users", "", 200, "admin")
 
+	leaderID := leader.nodes()[leader.listen()].ID
 	rest[0].kill()
 	rest[1].kill()
 	leader.eventually("the node misses its quorum", func() error {
@@ -140,4 +141,5 @@ func TestUsersInACluster(t *testing.T) {
 	})
 	boss.want(leader, "/users", "", 503, "")
 	boss.want(leader, "/", "", 200, "There is no quorum")
+	boss.want(leader, "/cluster/"+leaderID, "", 200, "The cluster has no leader")
 }
