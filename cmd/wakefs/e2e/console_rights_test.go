@@ -3,12 +3,16 @@ package e2e
 import (
 	"fmt"
 	"net/http"
+	"os"
 	"os/exec"
 	"path"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/mount/s3/s3test"
 )
@@ -21,10 +25,11 @@ type bureau struct {
 
 // bureauIDs are the arguments of setpriv for each person. Bob and Dan are in the group office.
 var bureauIDs = map[string]string{
-	"ada": "--reuid=20001 --regid=20001 --clear-groups",
-	"bob": "--reuid=20002 --regid=20002 --groups=20100",
-	"dan": "--reuid=20003 --regid=20003 --groups=20100",
-	"eve": "--reuid=20004 --regid=20004 --clear-groups",
+	"ada":  "--reuid=20001 --regid=20001 --clear-groups",
+	"bob":  "--reuid=20002 --regid=20002 --groups=20100",
+	"dan":  "--reuid=20003 --regid=20003 --groups=20100",
+	"eve":  "--reuid=20004 --regid=20004 --clear-groups",
+	"root": "--clear-groups",
 }
 
 // newBureau opens a browser at a node's console, in which Ada is logged in last.
@@ -98,13 +103,18 @@ func TestOwnerDecidesInBrowser(t *testing.T) {
 
 func TestOwnerDecidesOnFollower(t *testing.T) {
 	testkit.NeedRoot(t)
+	ownerDecides(newBureau(startFollower(t)))
+}
+
+// startFollower starts two nodes that serve the console and S3, and returns the follower.
+func startFollower(t *testing.T) *testNode {
 	at := testkit.Addr(t)
-	first := startNode(t, "--disks", "1", "--listen", at, "--web", testkit.Addr(t))
-	follower := first.join(at, "--web", testkit.Addr(t))
-	if first.leader(first, follower) == follower {
-		follower = first
+	first := startNode(t, "--disks", "1", "--listen", at, "--web", testkit.Addr(t), "--s3", testkit.Addr(t))
+	second := first.join(at, "--web", testkit.Addr(t), "--s3", testkit.Addr(t))
+	if first.leader(first, second) == second {
+		return first
 	}
-	ownerDecides(newBureau(follower))
+	return second
 }
 
 func ownerDecides(u *bureau) {
@@ -115,6 +125,15 @@ func ownerDecides(u *bureau) {
 	u.linksBelongToTheirFiles()
 	u.formActsOnWhatItShowed()
 	u.restoreOverChanges()
+	u.linksFitAPhone()
+
+	u.desk.open("/account")
+	u.desk.click("header button", "Log out")
+	u.desk.logIn(u.testNode)
+	u.staleUserPage()
+	u.staleRejection()
+	u.rollbackHolds()
+	u.restoreWithQuota()
 	u.desk.open("/login") // any other page would report that the node is gone
 }
 
@@ -240,17 +259,140 @@ func (u *bureau) restoreOverChanges() {
 	b.see("#notice", "Replaced 1 changed file. Kept 1 unchanged file.")
 	u.as("ada", "grep then $A/books/changed")
 
-	u.as("ada", "mv $A/books/changed $A/books/renamed")
-	b.open("/files/home/ada/books/renamed")
+	u.as("ada", "mv $A/books/changed $A/books/renamed; mv $A/books $A/shelf")
+	b.open("/files/home/ada/shelf/renamed")
 	b.see("#provenance", "Replaced at")
+	b.open("/trash/home/ada/shelf")
+	b.see("main", "Nothing to bring back")
+
+	u.as("ada", "cd $A/shelf; for i in $(seq 13); do echo $i >new; mv new often; done")
+	b.open("/files/home/ada/shelf/often")
+	b.see("#provenance", "History has older versions")
+}
+
+func (u *bureau) linksFitAPhone() {
+	b := u.desk
+	u.must(chromedp.Do(b.ctx, chromedp.EmulateViewport(390, 800)))
+	b.open("/links/home/ada/filed")
+	b.await(`document.querySelector("#links tbody button").getBoundingClientRect().right <= 390`)
+	u.must(chromedp.Do(b.ctx, chromedp.EmulateViewport(1280, 900)))
+}
+
+// The following steps are an administrator's.
+
+func (u *bureau) staleUserPage() {
+	b := u.desk
+	b.open("/users/dan")
+	u.ok("user", "set", "dan", "--group", "")
+	b.fill("#change-user [name=quota]", "1GiB")
+	b.click("#change-user button", "Save")
+	b.see(".form-error", "has changed since this page was loaded")
+	if row := regexp.MustCompile(`(?m)^dan .*`).FindString(u.ok("user", "list")); row == "" || strings.Contains(row, "office") {
+		u.t.Errorf("dan is %q", row)
+	}
+}
+
+// inspector rejects a file that is shorter than Least, and accepts any other.
+const inspector = `package main
+
+import "github.com/wakefs/wakefs/triggers/wake"
+
+//wake:param
+var Least = 5
+
+//wake:on arrive /orders/*
+func Handle(c *wake.Context, e wake.Event) error {
+	text, err := c.ReadFile(e.Path)
+	if err != nil {
+		return err
+	}
+	if len(text) < Least {
+		return c.Reject(e, "too short: "+string(text))
+	}
+	return c.WriteFile("/accepted/"+e.Name, text)
+}
+`
+
+// awaitState waits until the command lists the order in a state.
+func (u *bureau) awaitState(state, reason string) {
+	u.t.Helper()
+	u.eventually("the order is "+state, func() error {
+		list := jsonOf[[]admin.Outcome](u.testNode, "function", "files", "inspector")
+		if len(list) != 1 || string(list[0].State) != state || !strings.Contains(list[0].Reason, reason) {
+			return fmt.Errorf("the files are %+v", list)
+		}
+		return nil
+	})
+}
+
+func (u *bureau) staleRejection() {
+	b := u.desk
+	u.deploy("inspector", inspector)
+	u.write("orders/a", "one")
+	u.awaitState("rejected", "short: one")
+	b.open("/attention/orders")
+	b.see("#needy", "short: one")
+	u.write("orders/a", "two")
+	u.awaitState("rejected", "short: two")
+	b.click("#needy button", "Dismiss")
+	b.see(".form-error", "has changed since this page was loaded")
+	u.awaitState("rejected", "short: two")
+
+	b.open("/files/orders/a")
+	b.click("#results button", "Dismiss")
+	u.awaitState("skipped", "")
+	b.open("/files/orders")
+	b.click(rowOf("a")+" button", "Run again")
+	b.click("#confirm", "")
+	u.awaitState("rejected", "short: two")
+}
+
+func (u *bureau) rollbackHolds() {
+	b := u.desk
+	b.open("/functions/inspector/values")
+	b.fill("[name='value.Least']", "100")
+	b.click("#review", "")
+	b.click("#confirm", "Save")
+	b.see("#notice", "Saved as version")
+	u.ok("function", "rollback", "inspector")
+
+	b.open("/functions/inspector/values")
+	b.await(`document.querySelector("[name='value.Least']").value == "5"`)
+	b.open("/functions/inspector/edit")
+	b.see("#rolled-back", "")
+
+	// The page never gets the response to a trial, so Save is pressed while one is under way.
+	b.await(`(original => window.fetch = (url, options) => options.body?.get("do") != "try" ? original(url, options) :
+		new Promise((_, reject) => options.signal?.addEventListener("abort", reject)))(window.fetch)`)
+	b.fill("#text", inspector+"// edited\n")
+	b.tap("#try", "")
+	b.see("#try[aria-busy]", "")
+	b.click("#save", "")
+	b.see("#notice", "Saved as version")
+
+	u.write("orders/b", "long enough")
+	u.as("root", "grep enough $0/accepted/b; grep edited $0/triggers/inspector.go")
+}
+
+func (u *bureau) restoreWithQuota() {
+	b := u.desk
+	u.write("limited/file", "then")
+	u.ok("quota", "add", u.path("limited"), "1MiB")
+	u.ok("snapshot", "add", "limited")
+	u.must(os.RemoveAll(u.path("limited")))
+	b.open("/files/.past/limited/limited")
+	b.tap("#more", "")
+	b.click("button", "Restore this folder")
+	b.see("#notice", "Restored 1 quota too")
+	u.as("root", "cd $0/limited; grep then file; if head -c 3M /dev/urandom >large && sync large; then exit 1; fi")
 }
 
 // TestCredentialsFromConsole makes keys and a token in the browser, and then changes their users.
+// It uses a follower, which passes each change to the leader.
 func TestCredentialsFromConsole(t *testing.T) {
 	testkit.NeedRoot(t)
-	s3 := testkit.Addr(t)
-	u := newBureau(startNode(t, "--disks", "1", "--listen", testkit.Addr(t), "--web", testkit.Addr(t), "--s3", s3))
-	u.s3 = s3
+	u := newBureau(startFollower(t))
+	u.s3 = u.flag("--s3")
 	u.boss = newBrowser(t)
 	u.boss.logIn(u.testNode)
 	u.as("ada", "mkdir $A/team; echo private >$A/diary")
