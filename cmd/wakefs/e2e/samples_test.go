@@ -276,3 +276,16 @@ func TestExpireKeepsScripts(t *testing.T) {
 		t.Errorf("exit %d: %s%s", code, out, stderr)
 	}
 }
+
+// A manifest that checksum makes anew lists the whole files of its folder, and waits for no other.
+func TestChecksumAfterItsManifestWasRemoved(t *testing.T) {
+	n := startNode(t)
+	n.ok("function", "install", "checksum", "--yes")
+	n.script("mkdir -p mnt/data && cd mnt/data && for i in $(seq 20); do echo $i > f$i; done && echo > a.part")
+	n.breakUpload("data/broken")
+	n.run("function", "wait") // it reports the broken file
+	n.beginUpload("data/open", "half")
+
+	n.script("rm mnt/data/SHA256SUMS && echo 21 > mnt/data/f21")
+	n.holds("cd data && LC_ALL=C sh -c 'sha256sum f*' | cmp - SHA256SUMS")
+}

@@ -1,6 +1,9 @@
 // Keeps a SHA256SUMS manifest in each folder below In, which sha256sum -c can verify. Only users
 // who can read every file that has been in a folder can read its manifest.
 //
+// A new manifest also lists the files that were in its folder before, except those that are not
+// ready or cannot be read. That may take several calls, and the folder's events wait for the last.
+//
 //wake:on ready,remove,rename,attrib ${In}/** !${In}/**/SHA256SUMS
 //wake:on rename,folder ${In}/**/SHA256SUMS
 //wake:batch 1000 20ms
@@ -30,14 +33,41 @@ var (
 
 const manifest = "SHA256SUMS"
 
-// batchBytes is how much a call reads before it leaves its other files to the next call.
-const batchBytes = 1 << 30
+// partialAttr marks a new manifest that does not cover its folder yet.
+const partialAttr = "user.checksum.partial"
+
+// A call leaves further files to the next call at either limit.
+const (
+	batchBytes = 1 << 30
+	olderFiles = 1000 // that it adds to new manifests
+)
 
 // changes are what a batch has found in one folder.
 type changes struct {
 	sums    map[string]string // by path; "" for a file that has gone
 	touched []string          // files whose permissions may have changed
 	moved   bool              // the manifest has moved here with its folder
+
+	isChecked bool // the next two are known
+	isFilled  bool // the call has looked for files that the manifest lacks
+	isPartial bool // it has left some of them to the next call
+}
+
+// A batch is the state of one call.
+type batch struct {
+	*wake.Context
+	arrived map[string]bool // by path
+	read    int64           // bytes
+	older   int             // files
+}
+
+// mayRead reports whether a file fits into the call, and counts the file if so.
+func (b *batch) mayRead(size int64) bool {
+	if b.read > 0 && b.read+size > batchBytes {
+		return false
+	}
+	b.read += size
+	return true
 }
 
 // HandleBatch updates the lines of the files to match their current state. It rewrites each
@@ -50,8 +80,11 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 		}
 		return folders[dir]
 	}
+	b := &batch{Context: c, arrived: map[string]bool{}}
+	for _, e := range events {
+		b.arrived[e.Path] = b.arrived[e.Path] || e.Type == wake.Arrive
+	}
 
-	var read int64
 	for _, e := range events {
 		file := e.Path
 		if e.Type == wake.Rename && e.Name == manifest && isInside(file) {
@@ -70,14 +103,14 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 			found.touched = append(found.touched, file)
 			continue
 		}
-		if e.Type == wake.Arrive {
-			if read > 0 && read+e.Size > batchBytes {
-				if err := c.Postpone(e, 0, ""); err != nil {
-					return err
-				}
-				continue
+		if err := b.cover(file, found); err != nil {
+			return err
+		}
+		if found.isPartial || e.Type == wake.Arrive && !b.mayRead(e.Size) {
+			if err := c.Postpone(e, 0, ""); err != nil {
+				return err
 			}
-			read += e.Size
+			continue
 		}
 
 		sum, err := c.SHA256(file)
@@ -91,8 +124,81 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 		if err := update(c, dir, found); err != nil {
 			return err
 		}
+		if err := mark(c, path.Join(dir, manifest), found); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+// cover fills the manifest beside a file, if that manifest is partial or the file would begin it.
+func (b *batch) cover(file string, found *changes) error {
+	if found.isChecked {
+		return nil
+	}
+
+	list := path.Join(path.Dir(file), manifest)
+	isNew := isIrregular(b.Context, list)
+	if isNew && !b.Exists(file) {
+		return nil // a new manifest would get in the way of rm -r
+	}
+	found.isChecked = true
+	if !isNew {
+		if _, err := b.GetXattr(list, partialAttr); errors.Is(err, wake.ErrNoXattr) {
+			return nil
+		}
+	}
+	return b.fill(path.Dir(file), found)
+}
+
+// fill finds the sums of the files that a manifest lacks, and that have not arrived in this batch.
+func (b *batch) fill(dir string, found *changes) error {
+	found.isFilled = true
+	listed, err := load(b.Context, path.Join(dir, manifest))
+	if err != nil {
+		return err
+	}
+	entries, err := b.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+
+	for _, info := range entries {
+		name := info.Name()
+		file := path.Join(dir, name)
+		if listed[escaper.Replace(name)] != "" || b.arrived[file] || name == manifest || info.IsDir() {
+			continue
+		}
+		if info.Size() > b.Budget().Read {
+			b.Logf("%q is left out, because it exceeds the budget for reading", file)
+			continue
+		}
+
+		var sum string
+		isReady, err := b.IsReady(file)
+		if isReady {
+			if b.older == olderFiles || !b.mayRead(info.Size()) {
+				found.isPartial = true
+				return nil
+			}
+			b.older++
+			sum, err = b.SHA256(file)
+		}
+		switch {
+		case sum != "":
+			found.sums[file] = sum
+		case errors.Is(err, fs.ErrPermission):
+			b.Logf("%q is left out: %v", file, err)
+		case err != nil && !errors.Is(err, fs.ErrNotExist):
+			return err
+		}
+	}
+	return nil
+}
+
+func isIrregular(c *wake.Context, name string) bool {
+	info, err := c.Lstat(name)
+	return err != nil || !info.Mode().IsRegular()
 }
 
 func isInside(file string) bool { return strings.HasPrefix(file, strings.TrimSuffix(In, "/")+"/") }
@@ -138,15 +244,25 @@ func update(c *wake.Context, dir string, found *changes) error {
 	return narrow(c, list, found.touched)
 }
 
+// mark records whether a manifest that the call has filled is still partial.
+func mark(c *wake.Context, list string, found *changes) error {
+	if !found.isFilled || isIrregular(c, list) {
+		return nil
+	}
+	if found.isPartial {
+		return c.SetXattr(list, partialAttr, []byte("1"))
+	}
+	if err := c.RemoveXattr(list, partialAttr); !errors.Is(err, wake.ErrNoXattr) {
+		return err
+	}
+	return nil
+}
+
 // narrow closes a manifest to those who cannot read one of its files. A folder protects its
 // manifest by itself.
 func narrow(c *wake.Context, list string, files []string) error {
-	isIrregular := func(name string) bool {
-		info, err := c.Lstat(name)
-		return err != nil || !info.Mode().IsRegular()
-	}
-	files = slices.DeleteFunc(files, isIrregular)
-	if len(files) == 0 || isIrregular(list) {
+	files = slices.DeleteFunc(files, func(file string) bool { return isIrregular(c, file) })
+	if len(files) == 0 || isIrregular(c, list) {
 		return nil
 	}
 	return c.Inherit(list, append([]string{list}, files...)...)

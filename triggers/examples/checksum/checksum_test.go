@@ -1,7 +1,10 @@
 package checksum
 
 import (
+	"errors"
+	"fmt"
 	"io/fs"
+	"strings"
 	"testing"
 
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -97,15 +100,17 @@ func TestManifestOfAnotherProgram(t *testing.T) {
 // TestPrivate checks the manifest of a folder with a private file: a checksum can reveal the
 // contents of a short file.
 func TestPrivate(t *testing.T) {
-	w := waketest.New(t, map[string]string{"/data/pin": "1234", "/data/public": ""})
-	if err := w.Chmod("/data/pin", 0o600); err != nil {
-		t.Fatal(err)
-	}
+	w := waketest.New(t, nil)
 	for _, step := range []struct {
 		name string
 		mode fs.FileMode
 	}{{"/data/public", 0o644}, {"/data/pin", 0o600}, {"/data/public", 0o600}} {
 		w.Write(step.name, "changed")
+		if step.name == "/data/pin" {
+			if err := w.Chmod(step.name, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
 		err := handleAll(w, w.Arrive(step.name))
 		info, serr := w.Stat("/data/SHA256SUMS")
 		if err != nil || serr != nil || info.Mode() != step.mode {
@@ -152,5 +157,40 @@ func TestLargeFiles(t *testing.T) {
 	}
 	if got := w.Read("/data/SHA256SUMS"); got != sumEmpty+"  a\n" || len(w.Host.Postponed) != 1 {
 		t.Errorf("%q, postponed: %v", got, w.Host.Postponed)
+	}
+}
+
+// TestNewManifestCoversItsFolder has more files than one call adds, as after rm SHA256SUMS.
+func TestNewManifestCoversItsFolder(t *testing.T) {
+	files := map[string]string{"/data/new": "hello", "/data/a.part": "", "/data/sub/a": ""}
+	var want strings.Builder
+	for i := range 2*olderFiles + 1 {
+		files[fmt.Sprintf("/data/%05d", i)] = ""
+		fmt.Fprintf(&want, "%s  %05d\n", sumEmpty, i)
+	}
+	w := waketest.New(t, files)
+
+	for call := 1; call <= 3; call++ {
+		w.Host.Postponed = nil
+		if err := handleAll(w, w.Arrive("/data/new")); err != nil {
+			t.Fatal(err)
+		}
+		if waits := len(w.Host.Postponed) > 0; waits != (call < 3) {
+			t.Fatalf("after call %d, these wait: %v", call, w.Host.Postponed)
+		}
+	}
+	if got := w.Read("/data/SHA256SUMS"); got != want.String()+sumHello+"  new\n" {
+		t.Errorf("the manifest has %d lines", strings.Count(got, "\n"))
+	}
+	if _, err := w.GetXattr("/data/SHA256SUMS", partialAttr); !errors.Is(err, wake.ErrNoXattr) {
+		t.Errorf("the manifest is still marked as partial: %v", err)
+	}
+}
+
+// TestRemovalBeginsNoManifest checks that rm -r finds no new file in a folder that it empties.
+func TestRemovalBeginsNoManifest(t *testing.T) {
+	w := waketest.New(t, map[string]string{"/data/b": ""})
+	if err := handleAll(w, w.Event(wake.Remove, "/data/a")); err != nil || w.Exists("/data/SHA256SUMS") {
+		t.Errorf("%q, %v", w.Files(), err)
 	}
 }
