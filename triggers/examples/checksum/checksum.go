@@ -2,7 +2,7 @@
 // who can read every file that has been in a folder can read its manifest.
 //
 // A new manifest also lists the files that were in its folder before, except those that are not
-// ready or cannot be read. That may take several calls, and the folder's events wait for the last.
+// ready or cannot be read. That may take several calls, and one event waits for the last.
 //
 //wake:on ready,remove,rename,attrib ${In}/** !${In}/**/SHA256SUMS
 //wake:on rename,folder ${In}/**/SHA256SUMS
@@ -36,10 +36,14 @@ const manifest = "SHA256SUMS"
 // partialAttr marks a new manifest that does not cover its folder yet.
 const partialAttr = "user.checksum.partial"
 
-// A call leaves further files to the next call at either limit.
+// batchBytes is how much a call reads before it leaves its other files to the next call.
+const batchBytes = 1 << 30
+
+// How many older files a call adds to new manifests. Calls for new events run side by side, and
+// would all read the same files.
 const (
-	batchBytes = 1 << 30
-	olderFiles = 1000 // that it adds to new manifests
+	olderFilesAtFirst = 100
+	olderFilesResumed = 2000
 )
 
 // changes are what a batch has found in one folder.
@@ -58,7 +62,7 @@ type batch struct {
 	*wake.Context
 	arrived map[string]bool // by path
 	read    int64           // bytes
-	older   int             // files
+	room    int             // for older files
 }
 
 // mayRead reports whether a file fits into the call, and counts the file if so.
@@ -80,7 +84,10 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 		}
 		return folders[dir]
 	}
-	b := &batch{Context: c, arrived: map[string]bool{}}
+	b := &batch{Context: c, arrived: map[string]bool{}, room: olderFilesAtFirst}
+	if c.Resumed() {
+		b.room = olderFilesResumed
+	}
 	for _, e := range events {
 		b.arrived[e.Path] = b.arrived[e.Path] || e.Type == wake.Arrive
 	}
@@ -103,10 +110,11 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 			found.touched = append(found.touched, file)
 			continue
 		}
-		if err := b.cover(file, found); err != nil {
+		mustWait, err := b.cover(file, found)
+		if err != nil {
 			return err
 		}
-		if found.isPartial || e.Type == wake.Arrive && !b.mayRead(e.Size) {
+		if mustWait || e.Type == wake.Arrive && !b.mayRead(e.Size) {
 			if err := c.Postpone(e, 0, ""); err != nil {
 				return err
 			}
@@ -131,24 +139,26 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 	return nil
 }
 
-// cover fills the manifest beside a file, if that manifest is partial or the file would begin it.
-func (b *batch) cover(file string, found *changes) error {
+// cover fills the manifest beside a file, if that manifest is partial or the file would begin it. It
+// reports whether the file's event must wait, so that a further call continues.
+func (b *batch) cover(file string, found *changes) (mustWait bool, err error) {
 	if found.isChecked {
-		return nil
+		return false, nil
 	}
 
 	list := path.Join(path.Dir(file), manifest)
 	isNew := isIrregular(b.Context, list)
 	if isNew && !b.Exists(file) {
-		return nil // a new manifest would get in the way of rm -r
+		return false, nil // a new manifest would get in the way of rm -r
 	}
 	found.isChecked = true
 	if !isNew {
 		if _, err := b.GetXattr(list, partialAttr); errors.Is(err, wake.ErrNoXattr) {
-			return nil
+			return false, nil
 		}
 	}
-	return b.fill(path.Dir(file), found)
+	err = b.fill(path.Dir(file), found)
+	return found.isPartial, err
 }
 
 // fill finds the sums of the files that a manifest lacks, and that have not arrived in this batch.
@@ -177,11 +187,11 @@ func (b *batch) fill(dir string, found *changes) error {
 		var sum string
 		isReady, err := b.IsReady(file)
 		if isReady {
-			if b.older == olderFiles || !b.mayRead(info.Size()) {
+			if b.room == 0 || !b.mayRead(info.Size()) {
 				found.isPartial = true
 				return nil
 			}
-			b.older++
+			b.room--
 			sum, err = b.SHA256(file)
 		}
 		switch {

@@ -164,14 +164,14 @@ func TestLargeFiles(t *testing.T) {
 func TestNewManifestCoversItsFolder(t *testing.T) {
 	files := map[string]string{"/data/new": "hello", "/data/a.part": "", "/data/sub/a": ""}
 	var want strings.Builder
-	for i := range 2*olderFiles + 1 {
+	for i := range olderFilesAtFirst + olderFilesResumed + 1 {
 		files[fmt.Sprintf("/data/%05d", i)] = ""
 		fmt.Fprintf(&want, "%s  %05d\n", sumEmpty, i)
 	}
 	w := waketest.New(t, files)
 
 	for call := 1; call <= 3; call++ {
-		w.Host.Postponed = nil
+		w.Host.Resuming, w.Host.Postponed = call > 1, nil
 		if err := handleAll(w, w.Arrive("/data/new")); err != nil {
 			t.Fatal(err)
 		}
