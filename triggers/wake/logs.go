@@ -291,18 +291,32 @@ func namedLevel(value string) (string, bool) {
 // wordLevel finds the first level name that is in uppercase or is followed by a colon, as in
 // "error: no space".
 func wordLevel(line string) string {
-	first, found := len(line), ""
-	for level, words := range levels {
-		for _, word := range words {
-			for _, w := range []string{strings.ToUpper(word), word + ":"} {
-				i := strings.Index(line[:min(len(line), first+len(w))], w)
-				if i >= 0 && i < first && (i == 0 || !isLetter(line[i-1])) {
-					first, found = i, levelNames[level]
-				}
+	for i := range len(line) {
+		candidates := levelWords[line[i]]
+		if len(candidates) == 0 || i > 0 && isLetter(line[i-1]) {
+			continue
+		}
+		for _, w := range candidates {
+			if strings.HasPrefix(line[i:], w.text) {
+				return w.level
 			}
 		}
 	}
-	return found
+	return ""
 }
+
+type levelWord struct{ text, level string }
+
+// levelWords has what wordLevel looks for, by the first byte.
+var levelWords = func() (byFirst [256][]levelWord) {
+	for level, words := range levels {
+		for _, word := range words {
+			for _, text := range []string{strings.ToUpper(word), word + ":"} {
+				byFirst[text[0]] = append(byFirst[text[0]], levelWord{text, levelNames[level]})
+			}
+		}
+	}
+	return byFirst
+}()
 
 func isLetter(b byte) bool { return b|0x20 >= 'a' && b|0x20 <= 'z' }
