@@ -14,6 +14,7 @@
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:allow run python3
+//wake:budget cpu=5m wall=10m
 package pystats
 
 import (

@@ -22,17 +22,28 @@ DIGITS = {
     "comma": re.compile(r"(\d*|[1-9]\d{0,2}(\.\d{3})+|\d{1,3}( \d{3})+)(,\d*)?(e[-+]?\d+)?", re.I),
 }
 SPELLING = str.maketrans("\u2212\uff0d\uff0e\uff0c'\u2019\u00a0\u202f", "--.,    ", "$€£¥%")
+# Most cells are one of these, which need none of the above.
+PLAIN = {"point": re.compile(r"-?[0-9]{1,20}(\.[0-9]+)?"), "comma": re.compile(r"-?[0-9]{1,20}")}
+LETTER = re.compile(r"[a-df-zA-DF-Z]")
+
+
+def lines():
+    with open(rows_file, encoding="utf-8") as f:
+        yield from (line for line in f if line.startswith("  {"))
 
 
 def rows():
-    with open(rows_file, encoding="utf-8") as f:
-        for line in f:
-            if line.startswith("  {"):
-                yield json.loads(line.rstrip(",\n"))
+    decode = json.JSONDecoder().raw_decode
+    return (decode(line, 2)[0] for line in lines())
 
 
 def number(text, mark):
     """Returns the value of a text such as 1,234.50, (12) or 3,50- €, or None."""
+    if PLAIN[mark].fullmatch(text):
+        return float(text)
+    if not text or LETTER.search(text):
+        return None
+
     text = text.translate(SPELLING).strip()
     negative = text.startswith("-") or text.endswith("-") or text[:1] + text[-1:] == "()"
     digits = re.sub(r"^\((.*)\)$|^[-+](.*)|(.*)-$", r"\1\2\3", text).strip()
@@ -54,8 +65,10 @@ def decimal_marks():
     seen, doubtful = {}, {}
     for row in rows():
         for name, text in row.items():
-            point, comma = number(text, "point"), number(text, "comma")
             marks = seen.setdefault(name, set())
+            if text.isdecimal() or LETTER.search(text):  # the mark makes no difference
+                continue
+            point, comma = number(text, "point"), number(text, "comma")
             if (point is None) != (comma is None):
                 marks.add("comma" if point is None else "point")
             elif point != comma:
@@ -90,6 +103,8 @@ def is_total(row, values, columns, last):
     labels = [text.strip(" :") for name, text in row.items() if values[name] is None and text.strip()]
     if labels and TOTAL.fullmatch(labels[0]):
         return True
+    if not last and not (labels and TOTAL.match(labels[0])):
+        return False
 
     sums = [
         name in columns and columns[name]["count"] > 1 and value != 0
@@ -102,7 +117,7 @@ def is_total(row, values, columns, last):
 
 
 marks = decimal_marks() if decimal == "detect" else {}
-count = sum(1 for _ in rows())
+count = sum(1 for _ in lines())
 columns, unread = {}, {}
 for i, row in enumerate(rows(), 1):
     values = {name: number(text, marks.get(name, decimal)) for name, text in row.items()}
