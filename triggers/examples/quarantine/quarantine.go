@@ -5,6 +5,7 @@
 //
 //wake:on arrive,folder ${In}/**
 //wake:ignore own
+//wake:batch 1000 20ms
 //wake:allow write ${In} ${Out}
 //wake:budget cpu=60s wall=300s memory=64MiB read=64GiB write=1MiB ops=1000000
 //wake:concurrency 8
@@ -14,7 +15,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -35,22 +38,51 @@ var (
 	Encoding = "utf-8"
 )
 
-// Handle quarantines the file that arrived if its hash is on the list.
-func Handle(c *wake.Context, e wake.Event) error {
-	if e.Size == 0 {
-		return nil
+// batchBytes is how much a call reads before it leaves its other files to the next call.
+const batchBytes = 1 << 30
+
+// HandleBatch quarantines the files whose hashes are on the list. It reads the list only once.
+func HandleBatch(c *wake.Context, events []wake.Event) error {
+	files := map[string][]wake.Event{} // by hash
+	isHashed := map[string]bool{}      // by path
+	var read int64
+	for _, e := range slices.Backward(events) { // the newest event of a path describes its file
+		if e.Size == 0 || isHashed[e.Path] {
+			continue
+		}
+		if read > 0 && read+e.Size > batchBytes {
+			if err := c.Postpone(e, 0, ""); err != nil {
+				return err
+			}
+			continue
+		}
+
+		read += e.Size
+		isHashed[e.Path] = true
+		sum, err := c.SHA256(e.Path)
+		if err == nil {
+			files[sum] = append(files[sum], e)
+		} else if !errors.Is(err, fs.ErrNotExist) { // the file may have gone since the event
+			return err
+		}
 	}
-	sum, err := c.SHA256(e.Path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the file was removed after the event
-	}
+
+	lines, err := lookup(c, files)
 	if err != nil {
 		return err
 	}
-	why, err := lookup(c, sum)
-	if err != nil || why == "" {
-		return err
+	for sum, line := range lines {
+		for _, e := range files[sum] {
+			if err := quarantine(c, e, sum, line); err != nil {
+				return err
+			}
+		}
 	}
+	return nil
+}
+
+// quarantine moves a file away. why is its line of the list.
+func quarantine(c *wake.Context, e wake.Event, sum, why string) error {
 	folder := path.Join(Out, sum)
 	if strings.HasPrefix(e.Path, folder+"/") {
 		return nil // it is in quarantine already
@@ -69,17 +101,32 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return c.WriteFile(to+".note", []byte(note))
 }
 
-// lookup returns the line of the list that has the hash, or "" if there is none.
-func lookup(c *wake.Context, sum string) (why string, err error) {
-	if err := c.SetEncoding(Encoding); err != nil {
-		return "", err
+// lookup returns the first line of the list for each hash of files that is listed.
+func lookup(c *wake.Context, files map[string][]wake.Event) (map[string]string, error) {
+	if err := c.SetEncoding(Encoding); err != nil || len(files) == 0 {
+		return nil, err
 	}
-	err = c.Grep(path.Join(Out, "hashes.txt"), `(?i)^\s*`+sum, func(m wake.Match) error {
-		why = strings.TrimSpace(m.Text)
-		return fs.SkipAll
+
+	// Grep is compiled code, and passes on only the few lines that begin like one of the hashes.
+	const digits, compared = 64, 8
+	starts := slices.Sorted(maps.Keys(files))
+	for i := range starts {
+		starts[i] = starts[i][:compared]
+	}
+	expr := fmt.Sprintf(`(?i)^\s*((?:%s)[0-9a-f]{%d})`, strings.Join(starts, "|"), digits-compared)
+
+	lines := map[string]string{}
+	err := c.Grep(path.Join(Out, "hashes.txt"), expr, func(m wake.Match) error {
+		if sum := strings.ToLower(m.Group[1]); files[sum] != nil && lines[sum] == "" {
+			lines[sum] = strings.TrimSpace(m.Text)
+		}
+		if len(lines) == len(files) {
+			return fs.SkipAll
+		}
+		return nil
 	})
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil
+		return nil, nil
 	}
-	return why, err
+	return lines, err
 }

@@ -1,24 +1,34 @@
 package quarantine
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
 // hashHello is the SHA-256 of "hello".
 const hashHello = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824"
 
+// handleAll passes the arrivals of files as one batch.
+func handleAll(w *waketest.World, names ...string) error {
+	var events []wake.Event
+	for _, name := range names {
+		events = append(events, w.Arrive(name))
+	}
+	return HandleBatch(w.Context, events)
+}
+
 func TestHandle(t *testing.T) {
 	w := waketest.New(t, map[string]string{
 		"/quarantine/hashes.txt": "# bad\n" + strings.ToUpper(hashHello) + "  Greeting.A\n",
 		"/home/ada/bad.exe":      "hello", "/home/ada/good.txt": "hello!",
 	})
-	for _, name := range []string{"/home/ada/bad.exe", "/home/ada/good.txt", "/home/ada/gone"} {
-		if err := Handle(w.Context, w.Arrive(name)); err != nil {
-			t.Fatal(err)
-		}
+	if err := handleAll(w, "/home/ada/bad.exe", "/home/ada/good.txt", "/home/ada/gone", "/home/ada/bad.exe"); err != nil {
+		t.Fatal(err)
 	}
 	if w.Exists("/home/ada/bad.exe") || !w.Exists("/home/ada/good.txt") {
 		t.Error("the wrong file was moved", w.Files())
@@ -41,7 +51,7 @@ func TestOddFiles(t *testing.T) {
 	const bad = "/home/ada/-x\n\xff .part"
 	list := "\xff\xfe" + strings.Join(strings.Split("# "+hashHello+"\r\n "+hashHello+" *Greeting\r\n", ""), "\x00") + "\x00"
 	w := waketest.New(t, map[string]string{"/quarantine/hashes.txt": list, bad: "hello"})
-	if err := Handle(w.Context, w.Arrive(bad)); err != nil {
+	if err := handleAll(w, bad); err != nil {
 		t.Fatal(err)
 	}
 	info, err := w.Stat("/quarantine/" + hashHello)
@@ -56,7 +66,30 @@ func TestOddFiles(t *testing.T) {
 
 func TestNoList(t *testing.T) {
 	w := waketest.New(t, map[string]string{"/a": "hello"})
-	if err := Handle(w.Context, w.Arrive("/a")); err != nil || !w.Exists("/a") {
+	if err := handleAll(w, "/a"); err != nil || !w.Exists("/a") {
 		t.Error(err, w.Files())
+	}
+}
+
+// TestBatch has two copies of one listed file, another listed file, and a near miss.
+func TestBatch(t *testing.T) {
+	nearMiss := fmt.Sprintf("%x", sha256.Sum256([]byte("good")))[:60] + "0000"
+	w := waketest.New(t, map[string]string{
+		"/quarantine/hashes.txt": fmt.Sprintf("%s\n%s\n%x\n", nearMiss, hashHello, sha256.Sum256([]byte("bad"))),
+		"/a":                     "hello", "/b": "hello", "/c": "bad", "/d": "good",
+	})
+	err := handleAll(w, "/a", "/b", "/c", "/d")
+	if err != nil || w.Exists("/a") || w.Exists("/b") || w.Exists("/c") || !w.Exists("/d") {
+		t.Error(err, w.Files())
+	}
+}
+
+// TestLargeFiles checks that a batch does not add up more large files than one call may read.
+func TestLargeFiles(t *testing.T) {
+	w := waketest.New(t, map[string]string{"/a": "a", "/b": "b"})
+	a, b := w.Arrive("/a"), w.Arrive("/b")
+	a.Size, b.Size = 40<<30, 40<<30
+	if err := HandleBatch(w.Context, []wake.Event{a, b}); err != nil || len(w.Host.Postponed) != 1 {
+		t.Error(err, w.Host.Postponed)
 	}
 }
