@@ -16,7 +16,7 @@
 //wake:allow read ${In}
 //wake:allow tcp ${Server}
 //wake:secret ${Password}
-//wake:budget wall=5m
+//wake:budget cpu=2m wall=5m
 package email
 
 import (

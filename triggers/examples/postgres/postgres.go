@@ -17,6 +17,7 @@
 //wake:allow run psql
 //wake:allow tcp ${Server}
 //wake:secret ${Password}
+//wake:budget cpu=1m wall=5m
 package postgres
 
 import (
