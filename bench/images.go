@@ -140,7 +140,7 @@ func (b *bench) trivialCalls(ctx context.Context, n *node) error {
 // transcodeInImage compares the image's ffmpeg with the machine's, each in a function.
 func (b *bench) transcodeInImage(ctx context.Context, n *node) error {
 	video := filepath.Join(filepath.Dir(n.mount), "in.mov")
-	if err := b.makeVideo(ctx, video); err != nil {
+	if err := makeVideo(ctx, video, b.sizes.video); err != nil {
 		return err
 	}
 

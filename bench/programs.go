@@ -108,7 +108,7 @@ func (b *bench) transcode(ctx context.Context, n *node) error {
 		return nil
 	}
 	for _, dir := range []string{n.mount, b.local} {
-		if err := b.makeVideo(ctx, dir+"/in.mov"); err != nil {
+		if err := makeVideo(ctx, dir+"/in.mov", b.sizes.video); err != nil {
 			return err
 		}
 	}
@@ -127,8 +127,8 @@ func (b *bench) transcode(ctx context.Context, n *node) error {
 	return errors.Join(os.Remove(b.local+"/in.mov"), os.Remove(b.local+"/out.mp4"))
 }
 
-func (b *bench) makeVideo(ctx context.Context, path string) error {
-	source := fmt.Sprintf("testsrc2=d=%d:s=1280x720", b.sizes.video/time.Second)
+func makeVideo(ctx context.Context, path string, length time.Duration) error {
+	source := fmt.Sprintf("testsrc2=d=%d:s=1280x720", length/time.Second)
 	return program(ctx, "ffmpeg", "-v", "error", "-f", "lavfi", "-i", source, "-c:v", "mpeg4", "-q:v", "3", path)
 }
 

@@ -18,8 +18,8 @@ import (
 // A sampleRow is one way in which the input of a sample grows.
 type sampleRow struct {
 	sample   string
-	settings string // parameters beside In; SERVICE is the URL of a server that accepts any request
-	program  string // that the sample needs, or ""
+	settings string // parameters beside In; SERVER and FOLDER are those of its sampleServer
+	programs string // that the row needs, with spaces between them
 	large    int    // the size of the large input
 	unit     string // of that size
 	input    sampleInput
@@ -30,6 +30,9 @@ type sampleRow struct {
 type sampleInput func(ctx context.Context, dir string, size int) error
 
 func (r *sampleRow) name() string { return r.sample + ", " + r.unit }
+
+// isScheduled reports whether the sample has no In, and looks for its input in FOLDER.
+func (r *sampleRow) isScheduled() bool { return r.sample == "fetch" }
 
 func (r *sampleRow) growth() metric {
 	return metric{r.name() + ": cost of one in the large input, against the small", forEach, goal{atMost, maxGrowth}}
@@ -44,8 +47,16 @@ const (
 	mostMiB = 1024
 
 	toOut    = "Out=/out"
-	toHook   = "URL=SERVICE/ Key=key"
-	toBucket = "Bucket=SERVICE/bucket/ KeyID=id Key=key"
+	toHook   = "URL=http://SERVER/ Key=key"
+	toBucket = "Bucket=http://SERVER/bucket/ KeyID=id Key=key"
+	toWebDAV = "Kind=webdav Server=SERVER TLS=false User=bench Password=key To=import"
+	toMail   = "Server=SERVER TLS=none From=a@example.com To=b@example.com Password=key"
+	toBroker = "Server=SERVER TLS=false Password=key"
+	toTable  = "Server=SERVER SSLMode=disable Table=orders Password=key"
+	fromDisk = "Kind=folder Folder=FOLDER Password= Quiet=1s When=5s Out=/out"
+	scanning = "Out=/out Signatures=/signatures"
+
+	office = "soffice pdftoppm pdftotext"
 )
 
 var sampleRows = []sampleRow{
@@ -55,7 +66,7 @@ var sampleRows = []sampleRow{
 	{"csv2json", toOut, "", mostMiB, inMiB, oneFile(".csv", tableLine), "out/*.json"},
 	{"checksum", "", "", manyFiles, inFiles, manyOf("", tenOf(textLine)), "in/SHA256SUMS"},
 	{"checksum", "", "", mostMiB, inMiB, oneFile("", textLine), "in/SHA256SUMS"},
-	{"chargeback", toOut, "", manyFiles, inFiles, inSubfolder(manyOf("", tenOf(textLine))), "out/*.csv"},
+	{"chargeback", toOut, "", manyFiles, inFiles, inFolder("ada", manyOf("", tenOf(textLine))), "out/*.csv"},
 	{"wordindex", toOut, "", manyFiles, inFiles, manyOf(".txt", tenOf(textLine)), "out/words/garden"},
 	{"wordindex", toOut, "", mostMiB, inMiB, oneFile(".txt", textLine), "out/words/garden"},
 	{"quarantine", toOut, "", manyFiles, inFiles, withBlocklist(manyOf("", tenOf(textLine))), "in/*"},
@@ -70,12 +81,36 @@ var sampleRows = []sampleRow{
 	{"expire", "", "", manyFiles, inFiles, withExpiry(manyOf("", tenOf(textLine))), "in/.expire"},
 	{"partition", toOut, "", manyFiles, inFiles, manyOf(".jsonl", tenOf(jsonLine)), "out/date=*/*.csv"},
 	{"partition", toOut, "", 128, inMiB, oneFile(".jsonl", jsonLine), "out/date=*/*.csv"},
-	{"quota", toOut, "", manyFiles, inFiles, inSubfolder(manyOf("", tenOf(textLine))), "out/report.csv"},
+	{"quota", toOut, "", manyFiles, inFiles, inFolder("ada", manyOf("", tenOf(textLine))), "out/report.csv"},
 	{"webhook", toHook, "", manyFiles, inFiles, manyOf("", tenOf(textLine)), "in/*"},
 	{"mirror", toBucket, "", manyFiles, inFiles, manyOf("", tenOf(textLine)), "in/*"},
 	{"mirror", toBucket, "", mostMiB, inMiB, oneFile("", textLine), "in/*"},
 	{"pystats", toOut, "python3", manyFiles / 16, inFiles, manyOf(".csv", tenOf(tableLine)), "out/*.json"},
 	{"pystats", toOut, "python3", 64, inMiB, oneFile(".csv", tableLine), "out/*.json"},
+	{"csv2parquet", toOut, "go", manyFiles, inFiles, manyOf(".csv", tenOf(tableLine)), "out/*.parquet"},
+	{"csv2parquet", toOut, "go", mostMiB, inMiB, oneFile(".csv", tableLine), "out/*.parquet"},
+
+	{"send", toBucket, "", manyFiles, inFiles, manyOf("", tenOf(textLine)), "../server/mnt/bucket/*"},
+	{"send", toBucket, "", mostMiB, inMiB, oneFile("", textLine), "../server/mnt/bucket/*"},
+	{"fetch", fromDisk, "rclone", manyFiles, inFiles, manyOf("", tenOf(textLine)), "out/*"},
+	{"fetch", fromDisk, "rclone", mostMiB, inMiB, oneFile("", textLine), "out/*"},
+	{"deliver", toWebDAV, "rclone", manyFiles / 4, inFiles, manyOf("", tenOf(textLine)), "../server/import/[^.]*"},
+	{"deliver", toWebDAV, "rclone", mostMiB, inMiB, oneFile("", textLine), "../server/import/[^.]*"},
+	{"email", toMail, "", manyFiles, inFiles, manyOf("", tenOf(textLine)), "in/*"},
+	{"email", toMail, "", 700, inMiB, oneFile("", textLine), "in/*"},
+	{"alert", "Webhook=http://SERVER/", "", manyFiles, inFiles, inFolder("webhook", manyOf("", tenOf(textLine))), "in/webhook"},
+	{"mqtt", toBroker, "", manyFiles, inFiles, manyOf("", tenOf(textLine)), "in/*"},
+	{"postgres", toTable, "psql initdb", manyFiles / 16, inFiles, manyOf(".csv", tenOf(tableLine)), "in/*"},
+	{"postgres", toTable, "psql initdb", 32, inMiB, oneFile(".csv", tableLine), "in/*"},
+
+	{"transcode", toOut, "ffmpeg", 64, "seconds", video, "out/*.mp4"},
+	{"ocr", toOut, "tesseract", 64, inFiles, manyOf(".jpg", smallPhoto), "out/*.txt"},
+	{"ocr", toOut, "tesseract", 16, "megapixels", largePhoto, "out/*.txt"},
+	{"preview", toOut, office, 16, inFiles, manyOf(".rtf", func(int) []byte { return document(1) }), "out/*/page.png"},
+	{"preview", toOut, office, 160, "pages", largeDocument, "out/*/page.png"},
+	{"heic2jpeg", "", "heif-convert heif-enc", 16, "megapixels", largeHEIC, "in/*.heic.jpg"},
+	{"virusscan", scanning, "clamscan", manyFiles, inFiles, withSignature(manyOf("", tenOf(textLine))), "in/*"},
+	{"virusscan", scanning, "clamscan", 512, inMiB, withSignature(oneFile("", textLine)), "in/*"},
 }
 
 func sampleRowNames() (names []string) {
@@ -158,10 +193,10 @@ func writeLines(ctx context.Context, to io.Writer, line lineWriter, mib int) err
 	return errors.Join(w.Flush(), ctx.Err())
 }
 
-func inSubfolder(input sampleInput) sampleInput {
+func inFolder(name string, input sampleInput) sampleInput {
 	return func(ctx context.Context, dir string, size int) error {
-		dir = filepath.Join(dir, "ada")
-		if err := os.Mkdir(dir, 0o755); err != nil {
+		dir = filepath.Join(dir, name)
+		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err
 		}
 		return input(ctx, dir, size)
@@ -183,6 +218,37 @@ func withExpiry(input sampleInput) sampleInput {
 	return func(ctx context.Context, dir string, size int) error {
 		return errors.Join(input(ctx, dir, size), create(filepath.Join(dir, ".expire"), []byte("7\n"), false))
 	}
+}
+
+// withSignature gives ClamAV one signature, which matches no file.
+func withSignature(input sampleInput) sampleInput {
+	signature := func(_ context.Context, dir string, _ int) error {
+		return create(filepath.Join(dir, "own.hdb"), fmt.Appendf(nil, "%032x:10:Own.Sample\n", 1), false)
+	}
+	return func(ctx context.Context, dir string, size int) error {
+		return errors.Join(inFolder("../signatures", signature)(ctx, dir, size), input(ctx, dir, size))
+	}
+}
+
+func video(ctx context.Context, dir string, seconds int) error {
+	return makeVideo(ctx, fileName(dir, 0)+".mov", time.Duration(seconds)*time.Second)
+}
+
+func largeDocument(_ context.Context, dir string, pages int) error {
+	return create(fileName(dir, 0)+".rtf", document(pages), false)
+}
+
+func document(pages int) []byte {
+	page := bytes.Repeat(append(tenOf(textLine)(0), `\par `...), 4)
+	return fmt.Appendf(nil, `{\rtf1 %s}`, bytes.Repeat(append(page, `\page `...), pages))
+}
+
+func largeHEIC(ctx context.Context, dir string, megapixels int) error {
+	if err := largePhoto(ctx, dir, megapixels); err != nil {
+		return err
+	}
+	name := fileName(dir, 0)
+	return program(ctx, "heif-enc", "-p", "preset=ultrafast", "-o", name+".heic", name+".jpg")
 }
 
 func smallPhoto(i int) []byte { return photo(64, 64, i) }

@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,23 +28,19 @@ const (
 
 // samples runs each row at both sizes. A row that fails does not hold up the others.
 func (b *bench) samples(ctx context.Context) error {
-	service := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body) // the sample notices a broken request
-	}))
-	defer service.Close()
-
 	var failures error
 	for i := range sampleRows {
 		row := &sampleRows[i]
 		if !b.config.sampleMatch.MatchString(row.name()) {
 			continue
 		}
-		if _, err := exec.LookPath(row.program); row.program != "" && err != nil {
-			b.report.notes = append(b.report.notes, fmt.Sprintf("%s is not installed, so %s was not measured", row.program, row.sample))
+		missing := slices.DeleteFunc(strings.Fields(row.programs), func(name string) bool { return findProgram(name) != "" })
+		if len(missing) > 0 {
+			b.report.notes = append(b.report.notes, fmt.Sprintf("%s is not installed, so %s was not measured", missing[0], row.name()))
 			continue
 		}
 
-		if err := b.compareSizes(ctx, row, service.URL); err != nil {
+		if err := b.compareSizes(ctx, row); err != nil {
 			failures = errors.Join(failures, fmt.Errorf("%s: %w", row.name(), err))
 		}
 		if ctx.Err() != nil {
@@ -57,11 +51,11 @@ func (b *bench) samples(ctx context.Context) error {
 }
 
 // compareSizes has one round, because the large inputs take minutes.
-func (b *bench) compareSizes(ctx context.Context, row *sampleRow, service string) error {
+func (b *bench) compareSizes(ctx context.Context, row *sampleRow) error {
 	large := max(row.large/b.sizes.sampleDivisor, 2)
 	var unitCosts []float64
 	for _, size := range []int{max(large/smallShare, 1), large} {
-		cpu, peak, err := b.runSample(ctx, row, size, service)
+		cpu, peak, err := b.runSample(ctx, row, size)
 		if err != nil {
 			return fmt.Errorf("%s %s: %w", thousands(int64(size)), row.unit, err)
 		}
@@ -78,7 +72,7 @@ func (b *bench) compareSizes(ctx context.Context, row *sampleRow, service string
 
 // runSample installs a sample on a new node, and lets the sample work off an input. It returns the
 // CPU seconds of the node and its workers, and the most memory of a worker, in bytes.
-func (b *bench) runSample(ctx context.Context, row *sampleRow, size int, service string) (cpu float64, peak int64, err error) {
+func (b *bench) runSample(ctx context.Context, row *sampleRow, size int) (cpu float64, peak int64, err error) {
 	dir := filepath.Join(b.dir, samplesName)
 	n, err := newNode(b.config, dir)
 	if err != nil {
@@ -91,10 +85,15 @@ func (b *bench) runSample(ctx context.Context, row *sampleRow, size int, service
 		}
 		err = errors.Join(err, failed)
 	}()
+	server, err := startSampleServer(ctx, b.config, filepath.Join(dir, "server"), row.sample)
+	defer func() { err = errors.Join(err, server.stop()) }()
+	if err != nil {
+		return 0, 0, err
+	}
 	if _, err := n.start(ctx); err != nil {
 		return 0, 0, err
 	}
-	if err := n.prepareSample(ctx, row, size, service); err != nil {
+	if err := n.prepareSample(ctx, row, size, server); err != nil {
 		return 0, 0, err
 	}
 
@@ -102,7 +101,7 @@ func (b *bench) runSample(ctx context.Context, row *sampleRow, size int, service
 	if err != nil {
 		return 0, 0, err
 	}
-	if peak, err = n.workOff(ctx, row.sample); err != nil {
+	if peak, err = n.workOff(ctx, row); err != nil {
 		return 0, 0, err
 	}
 	after, err := treeCPUSeconds(n.pid())
@@ -110,40 +109,54 @@ func (b *bench) runSample(ctx context.Context, row *sampleRow, size int, service
 		return 0, 0, err
 	}
 
-	if found, _ := filepath.Glob(filepath.Join(n.mount, row.result)); len(found) == 0 {
+	if !n.hasResult(row) {
 		return 0, 0, fmt.Errorf("the sample has not made %s", row.result)
 	}
 	return after - before, peak, nil
 }
 
+func (n *node) hasResult(row *sampleRow) bool {
+	found, _ := filepath.Glob(filepath.Join(n.mount, row.result)) // the patterns are valid
+	return len(found) > 0
+}
+
 // prepareSample leaves a sample disabled, with the events of an input in /in.
-func (n *node) prepareSample(ctx context.Context, row *sampleRow, size int, service string) error {
+func (n *node) prepareSample(ctx context.Context, row *sampleRow, size int, server *sampleServer) error {
 	if _, err := n.folders("in", "out"); err != nil {
 		return err
 	}
-	secret := filepath.Join(filepath.Dir(n.data), "secret")
-	if err := os.WriteFile(secret, []byte("a secret of the benchmark"), 0o600); err != nil {
+	id, key := filepath.Join(filepath.Dir(n.data), "id"), filepath.Join(filepath.Dir(n.data), "key")
+	err := errors.Join(os.WriteFile(id, []byte(server.keyID), 0o600), os.WriteFile(key, []byte(server.key), 0o600))
+	if err != nil {
 		return err
 	}
 
-	install := []string{"function", "install", row.sample, "--allow", "--yes", "--set", "In=/in"}
-	for setting := range strings.FieldsSeq(strings.ReplaceAll(row.settings, "SERVICE", service)) {
-		install = append(install, "--set", setting)
+	install := []string{"function", "install", row.sample, "--allow", "--yes"}
+	if !row.isScheduled() {
+		install = append(install, "--set", "In=/in")
+	}
+	places := strings.NewReplacer("SERVER", server.address, "FOLDER", server.dir)
+	for setting := range strings.FieldsSeq(row.settings) {
+		install = append(install, "--set", places.Replace(setting))
 	}
 	for _, args := range [][]string{
-		{"secret", "add", "id", "--file", secret}, {"secret", "add", "key", "--file", secret},
+		{"secret", "add", "id", "--file", id}, {"secret", "add", "key", "--file", key},
 		install, {"function", "disable", row.sample},
 	} {
 		if err := program(ctx, n.binary, append(args, "--data", n.data)...); err != nil {
 			return err
 		}
 	}
+	if row.isScheduled() {
+		return row.input(ctx, server.dir, size)
+	}
 	return row.input(ctx, filepath.Join(n.mount, "in"), size)
 }
 
 // workOff enables a function, waits until it has no events, and returns the most memory that a
 // process below the node has had.
-func (n *node) workOff(ctx context.Context, name string) (peak int64, err error) {
+func (n *node) workOff(ctx context.Context, row *sampleRow) (peak int64, err error) {
+	name := row.sample
 	if err := n.pause(ctx, name, false); err != nil {
 		return 0, err
 	}
@@ -153,7 +166,8 @@ func (n *node) workOff(ctx context.Context, name string) (peak int64, err error)
 			most, _ := procField(fmt.Sprintf("/proc/%d/status", pid), "VmHWM:") // the process may have ended
 			peak = max(peak, most)
 		}
-		return f.Failed+f.Dead+f.Rejected > 0 || f.Done > 0 && f.Backlog == 0
+		isIdle := f.Done > 0 && f.Backlog == 0 && (!row.isScheduled() || n.hasResult(row))
+		return f.Failed+f.Dead+f.Rejected > 0 || isIdle
 	})
 	if err != nil || f.Failed+f.Dead+f.Rejected == 0 {
 		return peak, err
