@@ -16,7 +16,7 @@
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:batch 50 1s
-//wake:budget cpu=30s wall=300s memory=256MiB read=1GiB write=1GiB ops=1000000
+//wake:budget cpu=2m wall=10m memory=256MiB read=1GiB write=1GiB ops=1000000
 //wake:concurrency 1
 package wordindex
 
