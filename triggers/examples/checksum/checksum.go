@@ -8,7 +8,7 @@
 //wake:on rename,folder ${In}/**/SHA256SUMS
 //wake:batch 1000 20ms
 //wake:allow write ${In}
-//wake:budget cpu=60s wall=300s memory=64MiB read=64GiB write=16MiB ops=1000000
+//wake:budget cpu=60s wall=300s memory=256MiB read=64GiB write=16MiB ops=1000000
 //wake:concurrency 8
 package checksum
 
@@ -53,8 +53,8 @@ type changes struct {
 	moved   bool              // the manifest has moved here with its folder
 
 	isChecked bool // the next two are known
-	isFilled  bool // the call has looked for files that the manifest lacks
-	isPartial bool // it has left some of them to the next call
+	isNew     bool // the manifest was missing or partial before this call
+	isPartial bool // a further call must look for files that it lacks
 }
 
 // A batch is the state of one call.
@@ -147,15 +147,22 @@ func (b *batch) cover(file string, found *changes) (mustWait bool, err error) {
 	}
 
 	list := path.Join(path.Dir(file), manifest)
-	isNew := isIrregular(b.Context, list)
-	if isNew && !b.Exists(file) {
+	isMissing := isIrregular(b.Context, list)
+	if isMissing && !b.Exists(file) {
 		return false, nil // a new manifest would get in the way of rm -r
 	}
-	found.isChecked = true
-	if !isNew {
-		if _, err := b.GetXattr(list, partialAttr); errors.Is(err, wake.ErrNoXattr) {
-			return false, nil
-		}
+	_, err = b.GetXattr(list, partialAttr)
+	if err != nil && !isMissing && !errors.Is(err, wake.ErrNoXattr) {
+		return false, err
+	}
+	found.isChecked, found.isNew = true, isMissing || err == nil
+
+	switch {
+	case !found.isNew:
+		return false, nil
+	case !isMissing && !b.Resumed():
+		found.isPartial = true
+		return true, nil
 	}
 	err = b.fill(path.Dir(file), found)
 	return found.isPartial, err
@@ -163,7 +170,6 @@ func (b *batch) cover(file string, found *changes) (mustWait bool, err error) {
 
 // fill finds the sums of the files that a manifest lacks, and that have not arrived in this batch.
 func (b *batch) fill(dir string, found *changes) error {
-	found.isFilled = true
 	listed, err := load(b.Context, path.Join(dir, manifest))
 	if err != nil {
 		return err
@@ -254,9 +260,9 @@ func update(c *wake.Context, dir string, found *changes) error {
 	return narrow(c, list, found.touched)
 }
 
-// mark records whether a manifest that the call has filled is still partial.
+// mark records whether a new manifest is still partial.
 func mark(c *wake.Context, list string, found *changes) error {
-	if !found.isFilled || isIrregular(c, list) {
+	if !found.isNew || isIrregular(c, list) {
 		return nil
 	}
 	if found.isPartial {
