@@ -9,7 +9,7 @@
 //wake:on attrib ${In}/**
 //wake:allow read ${In}
 //wake:allow write ${Out}
-//wake:budget cpu=30s wall=120s memory=64MiB read=1GiB write=4GiB ops=100000
+//wake:budget cpu=2m wall=10m memory=64MiB read=1GiB write=4GiB ops=100000
 package csv2json
 
 import (
