@@ -7,7 +7,7 @@
 //wake:ignore own
 //wake:batch 1000 20ms
 //wake:allow write ${In} ${Out}
-//wake:budget cpu=60s wall=300s memory=64MiB read=64GiB write=1MiB ops=1000000
+//wake:budget cpu=60s wall=300s memory=64MiB read=64GiB write=16MiB ops=1000000
 //wake:concurrency 8
 package quarantine
 
