@@ -139,8 +139,8 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 	return nil
 }
 
-// cover fills the manifest beside a file, if that manifest is partial or the file would begin it. It
-// reports whether the file's event must wait, so that a further call continues.
+// cover fills the manifest beside a file, if that manifest is partial or the file would begin it.
+// It reports whether the file's event must wait, so that a further call continues.
 func (b *batch) cover(file string, found *changes) (mustWait bool, err error) {
 	if found.isChecked {
 		return false, nil
