@@ -100,6 +100,13 @@ var NoHeader = false
 //wake:param
 var FooterRows = 0
 
+// createLedger allows for another call that creates the table at the same time, which "if not
+// exists" does not.
+const createLedger = `do $$ begin
+	create table if not exists wakefs_loaded (hash text primary key, at timestamptz default now());
+exception when unique_violation or duplicate_table or duplicate_object then null;
+end $$`
+
 // Handle loads one file.
 func Handle(c *wake.Context, e wake.Event) error {
 	if err := c.SetEncoding(Encoding); err != nil {
@@ -124,7 +131,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 	// The statements are arguments, so psql takes nothing on its input for a command.
 	cmd := c.Command("psql", "--no-psqlrc", "--no-password", "--quiet", "--single-transaction", "--set=ON_ERROR_STOP=1",
-		"-c", "create table if not exists wakefs_loaded (hash text primary key, at timestamptz default now())",
+		"-c", createLedger,
 		"-c", "create temporary table wakefs_rows on commit drop as select "+list+" from "+table+" with no data",
 		"-c", "copy wakefs_rows from stdin",
 		"-c", fmt.Sprintf("with first as (insert into wakefs_loaded values ('%x') on conflict do nothing returning 1) "+
