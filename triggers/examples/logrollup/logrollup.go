@@ -44,7 +44,7 @@ var (
 	Out = "/rollup"
 	// The encoding of logs without a byte order mark, such as windows-1252 or shift_jis.
 	//
-	//wake:param
+	//wake:param encoding
 	Encoding = "utf-8"
 )
 

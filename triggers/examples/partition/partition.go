@@ -40,7 +40,7 @@ var (
 	Field = "time"
 	// The encoding of files without a byte order mark, such as windows-1252 or shift_jis.
 	//
-	//wake:param
+	//wake:param encoding
 	Encoding = "utf-8"
 )
 

@@ -36,7 +36,7 @@ var (
 	Out = "/statistics"
 	// The encoding of CSV files without a byte order mark, such as windows-1252 or shift_jis.
 	//
-	//wake:param
+	//wake:param encoding
 	Encoding = "utf-8"
 	// The character between the values, such as ; or tab. It is detected if this is empty.
 	//

@@ -34,7 +34,7 @@ var (
 	Out = "/quarantine"
 	// The encoding of hashes.txt, such as windows-1252, unless it has a byte order mark.
 	//
-	//wake:param
+	//wake:param encoding
 	Encoding = "utf-8"
 )
 

@@ -45,7 +45,7 @@ var (
 	Out = "/quota"
 	// The encoding of limits.csv, such as windows-1252, unless it has a byte order mark.
 	//
-	//wake:param
+	//wake:param encoding
 	Encoding = "utf-8"
 )
 

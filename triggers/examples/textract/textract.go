@@ -37,7 +37,7 @@ var (
 	Out = "/text"
 	// The encoding of archived texts without a byte order mark, such as windows-1252 or shift_jis.
 	//
-	//wake:param
+	//wake:param encoding
 	Encoding = "utf-8"
 )
 

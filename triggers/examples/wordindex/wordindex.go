@@ -48,7 +48,7 @@ var (
 	Out = "/index"
 	// The encoding of texts without a byte order mark, such as windows-1252 or shift_jis.
 	//
-	//wake:param
+	//wake:param encoding
 	Encoding = "utf-8"
 )
 
