@@ -135,6 +135,18 @@ func TestLinks(t *testing.T) {
 	}
 }
 
+func TestLinkOfAnEarlierReleaseServesNoLaterFile(t *testing.T) {
+	w := newWorld(t)
+	w.want("200", "PUT", "bkt/d/a", "x")
+	key := w.addKey(accesskey.Key{Name: accesskey.ShareKey, AllBuckets: true})
+	for age, want := range map[time.Duration]string{0: "200", time.Hour: denied} {
+		link := sign.Presign("GET", must(url.Parse(w.Endpoint)), "/bkt/d/a", key.ID, key.Secret, time.Now().Add(-age), 24*time.Hour)
+		if res := must(w.Send(must(http.NewRequest("GET", link, nil)))); outcome(res) != want {
+			t.Errorf("a link that is %v old: %s, want %s", age, outcome(res), want)
+		}
+	}
+}
+
 // post sends a form with a policy that is signed as by boto3.
 func (w *world) post(conditions, file string, fields ...string) *s3test.Response {
 	policy := base64.StdEncoding.EncodeToString(fmt.Appendf(nil,

@@ -34,7 +34,9 @@ func (c *call) sendObject() error {
 	if err != nil {
 		return err
 	}
-	if owner := c.query.Get(ownerParam); owner != "" && owner != fmt.Sprint(o.Attr.UID) {
+	if serves, err := c.servesSharedFile(&o.Attr); err != nil {
+		return err
+	} else if !serves {
 		return fault.AccessDenied.New("the file that was shared is gone, or has another owner; ask for a new link")
 	}
 	if err := c.describe(o); err != nil {
