@@ -135,7 +135,8 @@ func (p *Process) checkLoss() error {
 	isSaved := l.hasResult || l.wasRead && isSent
 	mayNeedNetwork := !t.isFilter && !slices.Contains(t.Without, terminal.Network)
 	hasFailedToConnect := p.result.Connecting == sandboxinit.FailedAttempt
-	takesFilter := !isSaved || t.inImage || len(p.plan.Network.Listeners) > 0 // in place of --without-network
+	// The advice is --filter, in place of --without-network.
+	takesFilter := !isSaved || t.inImage || len(p.plan.Network.Listeners) > 0
 	switch {
 	case p.relay.hasMissed.Load() && !p.relay.hasSent.Load():
 		return errUnsentInput(l.path)

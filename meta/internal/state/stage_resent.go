@@ -12,8 +12,8 @@ import (
 // A person accepts all results for one call by dismissing the unit's folder.
 //
 // A delivery has come again if the folder of its sources is new, or the unit has got a part after
-// its end (unit_deliveries.go). A folder of results also grows after a pause in one delivery. So for
-// such a folder, one of its files must have been replaced, from a source that came after the pause.
+// its end (unit_deliveries.go). A folder of results also grows after a pause in one delivery. So
+// one of such a folder's files must have been replaced, from a source that came after the pause.
 
 // readUnitRecords sets unitSources.seen, accepted and ended, from the entries of a quiet folder, or
 // those of noteMarkerName, noteDismissed and noteDeliveredMarker.

@@ -6,8 +6,8 @@ import (
 )
 
 // A function may have taken away many files of one name, such as a daily orders.csv. The undo of
-// the last call gives that name to its file. If the function's effects add up, each earlier file must
-// run again too, so it returns under a name with the number of its call, such as orders-17.csv.
+// the last call gives that name to its file. If the function's effects add up, each earlier file
+// must run again too, so it returns under a name with its call's number, such as orders-17.csv.
 
 // stepBackBeside repeats stepBack under such a name, if an undo of the same function's call has
 // taken the former one. Otherwise it returns taken, the error of stepBack.
