@@ -101,7 +101,7 @@ func (r *request) mkdirForTeam(p string) (reply, error) {
 
 func grantAccess(r *request) (reply, error) {
 	p, write := r.filePath(), r.field("may") == "change"
-	a, err := r.user.files.Stat(r.Context(), p)
+	a, err := r.expectRights(p)
 	if err != nil {
 		return nil, err
 	}
@@ -221,7 +221,7 @@ func revokeAccess(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	a, err := r.user.files.Stat(r.Context(), p)
+	a, err := r.expectRights(p)
 	if err != nil {
 		return nil, err
 	}

@@ -77,6 +77,9 @@ func (d *folderData) addStates(r *request, s *folderStates) {
 
 	isAllOnPage := !d.Unsorted && len(d.Rows) == d.Sum.Entries()
 	deep := d.Watched || hasStates // the subfolders of any other folder would cost too much
+	if !deep {
+		d.addNeedyBelow(r)
+	}
 	hasSubfolders := slices.ContainsFunc(d.Rows, func(row *fileRow) bool { return row.Attr.IsDir() })
 	isWorthCounting := deep || !d.Unsorted
 	if (isAllOnPage && !(deep && hasSubfolders)) || !isWorthCounting || s.rows.err != nil {
@@ -85,7 +88,7 @@ func (d *folderData) addStates(r *request, s *folderStates) {
 
 	s.all.countFurther(r, d, deep, news)
 	for _, row := range d.Rows {
-		if row.Attr.IsDir() {
+		if deep && row.Attr.IsDir() {
 			row.Needy = max(s.all.below[row.Name], s.all.belowSoFar[row.Name])
 		}
 	}

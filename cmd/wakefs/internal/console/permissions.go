@@ -58,7 +58,7 @@ func permissionsURL(p string) string { return "/permissions" + escapePath(p) }
 // sightOfRights leaves out the shares, which the forms of the mode and the owner keep.
 func sightOfRights(a *fs.Attr, list acl.List) sight {
 	classes := slices.DeleteFunc(slices.Clone(list.Effective()), func(e acl.Entry) bool { return e.Named() || e.Tag == acl.Mask })
-	return sightOf(a.UID, a.GID, a.Mode&fs.ModeSticky, classes)
+	return sightOf(a.Ino, a.UID, a.GID, a.Mode&fs.ModeSticky, classes)
 }
 
 // expectRights is expect for the owner and the permissions of a path.
@@ -67,7 +67,7 @@ func (r *request) expectRights(p string) (fs.Attr, error) {
 	if err != nil {
 		return a, err
 	}
-	return a, r.expect("the owner or a permission of "+quotedName(p), sightOfRights(&a, list))
+	return a, r.expect(quotedName(p)+", its owner or a permission", sightOfRights(&a, list))
 }
 
 func permissionsPage(r *request) (reply, error) {

@@ -28,7 +28,7 @@ type request struct {
 	// memory lasts from one rendering of an event stream to the next.
 	memory struct {
 		folder  *folderStates            // nil outside a stream
-		watched map[string]*folderStates // see needyFolders
+		watched map[string]*folderStates // see needyAmong
 		changes map[fs.InvocationID][]admin.PathChange
 		descent lastDescent
 	}

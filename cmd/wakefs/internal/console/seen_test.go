@@ -64,6 +64,17 @@ func stalePermissions(o *office) {
 	o.ada.post("/permissions/stale", "bits=775"+page.seen(o.t, `id="mode"`)).want(o.t, 409, hasChanged)
 	o.eve.get("/files/stale").want(o.t, 403, "")
 	o.ada.acts("/permissions/stale", "bits=775"+o.ada.get("/permissions/stale").seen(o.t, `id="mode"`), "saved")
+
+	const file = "/stale/plan"
+	o.write(adaID, file, "plan", 0o600)
+	o.ada.acts("/grant"+file, "with=bob", "Shared")
+	page = o.ada.get("/permissions" + file)
+	o.move(adaID, file, "/stale/former")
+	o.write(adaID, file, "salaries", 0o600)
+	o.ada.post("/grant"+file, "with=eve"+page.seen(o.t, "/grant")).want(o.t, 409, hasChanged)
+	o.ada.post("/revoke"+file, "with=bob"+page.seen(o.t, "/revoke")).want(o.t, 409, hasChanged)
+	o.eve.reads(403, file)
+	o.ada.acts("/grant"+file, "with=eve"+o.ada.get("/permissions"+file).seen(o.t, "/grant"), "Shared")
 }
 
 const rejecter = `package main
@@ -101,6 +112,7 @@ func rejectedFilesAreShown(o *office) {
 		stream(target).want(o.t, 200, "1 file in <bdi>/bills</bdi> needs attention")
 	}
 	stream("/files/bills").want(o.t, 200, "1 file needs attention</small>")
+	stream("/files/").want(o.t, 200, "1 file in <bdi>/bills</bdi> needs attention")
 
 	seen := o.admin.get("/files/bills/acme/b").seen(o.t, "/dismiss")
 	o.admin.acts("/functions/strict/dismiss?file=/bills/acme/b", seen, "Dismissed")

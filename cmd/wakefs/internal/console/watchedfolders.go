@@ -15,9 +15,9 @@ import (
 // maxWatched bounds the folders that one page counts.
 const maxWatched = 16
 
-// watchedFolders returns the highest folders in which the rules of functions match. Those of the
-// functions that were called last come first.
-func watchedFolders(functions []admin.Activity) (highest []string) {
+// watchedFolders returns the highest folders within top in which the rules of functions match.
+// Those of the functions that were called last come first.
+func watchedFolders(functions []admin.Activity, top string) (highest []string) {
 	var all []string
 	for _, a := range slices.SortedStableFunc(slices.Values(functions), func(a, b admin.Activity) int {
 		return b.LastAt.Compare(a.LastAt)
@@ -25,7 +25,7 @@ func watchedFolders(functions []admin.Activity) (highest []string) {
 		all = append(all, slices.DeleteFunc(inputsOf(a.On), func(in string) bool { return !path.IsAbs(in) })...)
 	}
 	for _, dir := range all {
-		if len(highest) < maxWatched && !isWithinAny(dir, highest) {
+		if len(highest) < maxWatched && script.Within(dir, top) && !isWithinAny(dir, highest) {
 			highest = slices.DeleteFunc(highest, func(below string) bool { return script.Within(below, dir) })
 			highest = append(highest, dir)
 		}
@@ -37,14 +37,31 @@ func isWithinAny(p string, folders []string) bool {
 	return slices.ContainsFunc(folders, func(dir string) bool { return script.Within(p, dir) })
 }
 
-// needyFolders returns those folders of the user's functions in which files need a person, and the
-// folders to which such files have been moved. It returns none outside a stream.
-func (r *request) needyFolders() (list []asideFolder) {
+// needyFolders is needyAmong for the user's functions.
+func (r *request) needyFolders() []asideFolder {
+	functions, _ := r.functions() // the page reports the error
+	return r.needyAmong(watchedFolders(functions, "/"))
+}
+
+// addNeedyBelow counts the files that need a person in the watched folders below an unwatched one.
+func (d *folderData) addNeedyBelow(r *request) {
+	functions, _ := r.allFunctions() // the folder is worth showing without them
+	for _, f := range r.needyAmong(watchedFolders(functions, d.Path)) {
+		d.Attention.Aside = append(d.Attention.Aside, f)
+		for _, row := range d.Rows {
+			if script.Within(f.Path, path.Join(d.Path, row.Name)) {
+				row.Needy += f.Files
+			}
+		}
+	}
+}
+
+// needyAmong returns those of the watched folders in which files need a person, and the folders to
+// which such files have been moved. It returns none outside a stream.
+func (r *request) needyAmong(watched []string) (list []asideFolder) {
 	if r.memory.folder == nil {
 		return nil
 	}
-	functions, _ := r.functions() // the page reports the error
-	watched := watchedFolders(functions)
 	known := r.memory.watched
 	r.memory.watched = map[string]*folderStates{}
 
