@@ -27,7 +27,7 @@ func HandOverUploads(ctx context.Context, o Options, former fs.Cred) error {
 		},
 		Owner: o.Owner, Accounts: func() []fs.Cred { return creds }, IsHome: all.isHome,
 	}
-	return files.HandOver(ctx, former, all.homesAndAbove())
+	return files.HandOver(ctx, former)
 }
 
 // homesAndAbove returns the folders in which a search for shares begins.

@@ -159,14 +159,20 @@ func formerMemberLosesHisFiles(o *office) {
 	o.ada.acts("/grant/former/info", "with=lee", "Shared")
 	o.adaShares("/former-closed", "office")
 	lee.put("/former-closed/his", 204)
+	for i := range 250 { // more than the page of shares searches
+		o.folderOf(0, fmt.Sprint("/archive", i), 0o755)
+	}
+	o.folderOf(0, "/archive99/far", 0o755)
+	o.adaShares("/archive99/far/team", "office")
+	lee.put("/archive99/far/team/his", 204)
 	o.admin.acts("/users/lee", "role=user", "Saved")
 
 	lee.reads(403, "/former/his")
 	lee.reads(200, "/former/info/file")
-	o.wantOwnerOfAll(adaID, "/former/his")
-	o.wantOwnerOfAll(leeID, "/former-closed/his")
-	o.ada.acts("/revoke/former-closed", "with=office&confirmed=yes", "the owner: nobody.")
-	o.wantOwnerOfAll(adaID, "/former-closed/his")
+	o.wantOwnerOfAll(adaID, "/former/his", "/former-closed/his", "/archive99/far/team/his")
+	o.ada.acts("/grant/former-closed", "with=lee&may=view", "Shared")
+	lee.reads(200, "/former-closed/his")
+	lee.post("/put/former-closed/his?replace=yes", "again").want(o.t, 403, "")
 }
 
 func strangerLosesHisFiles(o *office) {
@@ -175,6 +181,11 @@ func strangerLosesHisFiles(o *office) {
 	check(o.t, o.files.WriteFile(o.t.Context(), member, "/stranger/file", nil, 0o666))
 	o.ada.acts("/grant/stranger", "with=group:777", "the owner: the group 777. Who can change something: nobody.")
 	o.wantOwnerOfAll(adaID, "/stranger/file")
+
+	o.adaShares("/stranger-left", "group:777") // no account tells that he has left the group
+	check(o.t, o.files.WriteFile(o.t.Context(), &fs.Cred{UID: 4242, GID: 4242, Groups: []uint32{777}}, "/stranger-left/file", nil, 0o666))
+	o.ada.acts("/grant/stranger-left", "with=4242&may=view&confirmed=yes", "Shared")
+	o.wantOwnerOfAll(adaID, "/stranger-left/file")
 }
 
 func takenOutFilesAreInTrash(o *office) {

@@ -40,30 +40,6 @@ func (u *FS) shareTree(ctx context.Context, p string, s *sharing, skipped *Skipp
 	return t.run(ctx, p)
 }
 
-// HandOver gives the files of a user who has left groups to the owners of the shared folders that
-// she may no longer change. It leaves the folders that she cannot enter at all, so a user who joins
-// again finds those as they were. former is her former identity, and folders is as for SharedWith.
-func (u *FS) HandOver(ctx context.Context, former fs.Cred, folders map[string]bool) error {
-	shares, _, err := u.SharedWith(ctx, former, folders)
-	if err != nil {
-		return err
-	}
-	user := u.Colleague(acl.Entry{Tag: acl.NamedUser, ID: former.UID})
-	for _, s := range shares {
-		if !s.Attr.IsDir() || s.Attr.UID == former.UID {
-			continue
-		}
-		enters, err := u.Admits(ctx, s.Path, user)
-		if enters {
-			err = u.shareTree(ctx, s.Path, &sharing{leaver: &former}, new(Skipped))
-		}
-		if err != nil && !IsMissing(err) {
-			return err
-		}
-	}
-	return nil
-}
-
 func (s *sharing) edit(o *op, e *treeEntry) (err error) {
 	if e.parent == nil {
 		s.top = e
@@ -202,7 +178,7 @@ func (s *sharing) heirOf(o *op, e *treeEntry) (heir uint32, passes bool) {
 		isGroup := c.entry.Tag == acl.NamedGroup
 		isHis := c.cred.UID == owner || isGroup && (cred.Member(c.entry.ID) || isMadeForHeir)
 		mayChange := func(named acl.Entry) bool { return named.Same(c.entry) && named.Perm&PermWrite != 0 }
-		isRemoved := c.cred.UID == owner && c.perm == 0
+		isRemoved := c.cred.UID == owner && (c.perm == 0 || c.perm&PermWrite == 0 && isMadeForHeir)
 		return isRemoved || isHis && c.perm&PermWrite == 0 && slices.ContainsFunc(e.before.list, mayChange)
 	})
 	return heir, wasMadeInShare || e.parent.before.permits(&cred, change)

@@ -132,7 +132,7 @@ func (h *userHandlers) set(ctx context.Context, q admin.UserRequest) (admin.User
 	return h.describe(ctx, u)
 }
 
-// afterLeaving takes her uploads from a user who has left a group, and can still get to them.
+// afterLeaving takes her uploads from a user who has left a group.
 func (h *userHandlers) afterLeaving(ctx context.Context, former, u *account.User) error {
 	if !slices.ContainsFunc(former.GIDs, func(gid uint32) bool { return !slices.Contains(u.GIDs, gid) }) {
 		return nil
