@@ -3,8 +3,9 @@ package fs
 import "strconv"
 
 // An anchor names one file or directory for as long as users take it for the same: through renames,
-// and from a file to the file of the same owner that replaces it. The anchor ends with the last
-// name, and an undo does not bring it back. A link of the console holds an anchor.
+// and from a file to the one that replaces it, if that has the same owner, or its owner could have
+// overwritten the first. The anchor ends with the last name, and an undo does not bring it back. A
+// link of the console holds an anchor.
 //
 // An anchor is two notes, which its maker stores in one Tx. The metadata moves and deletes them,
 // because nothing else sees the replacements by mounts, S3 and functions. A leader of release

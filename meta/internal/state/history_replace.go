@@ -83,11 +83,10 @@ func (t *txn) noteReplacement(old, n, dir *inode, name string) error {
 		return err
 	}
 
-	oneFile := old.IsRegular() && n.IsRegular() && old.UID == n.UID
-	if !oneFile {
+	if !old.IsRegular() || !n.IsRegular() {
 		return nil
 	}
-	if err := t.passAnchor(old, n); err != nil || t.num == 0 || !t.upgraded() {
+	if err := t.passAnchor(old, n); err != nil || old.UID != n.UID || t.num == 0 || !t.upgraded() {
 		return err
 	}
 	if old.Nlink == 0 {

@@ -30,12 +30,11 @@ func (t *txn) takeAnchor(n *inode) error {
 }
 
 // passAnchor gives the anchor of a replaced file to its new version, unless that has its own.
-// Another user must not publish a private file by moving it over one that has a link.
 func (t *txn) passAnchor(old, n *inode) error {
 	if old.anchor == nil {
 		return nil
 	}
-	if continues, err := t.mayContinue(old, n); !continues || err != nil {
+	if passes, err := t.mayPassAnchor(old, n); !passes || err != nil {
 		return err
 	}
 	key := NoteKey(fs.AnchorOfNote(n.Ino))
@@ -47,4 +46,20 @@ func (t *txn) passAnchor(old, n *inode) error {
 	t.set(NoteKey(fs.AnchoredNote(old.anchor.ID)), fs.AppendUint(nil, n.Ino))
 	old.anchor = nil
 	return nil
+}
+
+// mayPassAnchor keeps another user from publishing a private file, by moving it over one that has a
+// link. A colleague's editor saves a file of his own over one that he could also have overwritten.
+func (t *txn) mayPassAnchor(old, n *inode) (bool, error) {
+	if old.UID == n.UID {
+		return t.mayContinue(old, n)
+	}
+	if t.tx.Cred.UID != n.UID {
+		return false, nil
+	}
+	err := Access(t.v, &old.Attr, &t.tx.Cred, MayWrite)
+	if fs.KindOf(err) == fs.KindAccess {
+		return false, nil
+	}
+	return err == nil, err
 }

@@ -72,6 +72,9 @@ func publicLinkFollows(o *office) {
 	o.ada.acts("/grant/home/ada/g", "with=bob&may=change", "Shared")
 	o.bob.post("/put/home/ada/g/last?replace=yes", "his").want(o.t, 204, "")
 	o.serves(link, "his")
+	o.write(bobID, "/home/ada/g/.saving", "his save", 0o660)
+	o.move(bobID, "/home/ada/g/.saving", "/home/ada/g/last")
+	o.serves(link, "his save")
 	o.ada.get("/files/home/ada/g").want(o.t, 200, ">public link<")
 	o.ada.get("/files/home/ada/f").want(o.t, 200, ">private<").lacks(o.t, ">public link<")
 }
