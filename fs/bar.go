@@ -7,12 +7,17 @@ type Bar string
 const (
 	OwnerSuspended Bar = "suspended"
 	OwnerRemoved   Bar = "removed"
+	OwnerReadOnly  Bar = "read-only" // she is a viewer
 )
 
 // Advice says how a function can run again.
 func (b Bar) Advice() string {
-	if b == OwnerSuspended {
-		return "resume the account, give the script to another user with chown, or remove the function"
+	const otherwise = ", give the script to another user with chown, or remove the function"
+	switch b {
+	case OwnerSuspended:
+		return "resume the account" + otherwise
+	case OwnerReadOnly:
+		return "give the account another role than viewer" + otherwise
 	}
 	return "give the script and its folder to another user with chown, or remove the function"
 }

@@ -59,8 +59,11 @@ func (s *Store) Barred(ctx context.Context, uid uint32) (fs.Bar, error) {
 		return "", err
 	}
 	if u := d.WithUID(uid); u != nil {
-		if u.Suspended {
+		switch {
+		case u.Suspended:
 			return fs.OwnerSuspended, nil
+		case u.Role == Viewer:
+			return fs.OwnerReadOnly, nil
 		}
 		return "", nil
 	}

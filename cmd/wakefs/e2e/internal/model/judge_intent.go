@@ -150,13 +150,14 @@ func (w *world) compare(person party, p string, meant verdict, reads bool) error
 
 // judgeTeamResult checks who can read the result at p, which is in a new folder below dir. The
 // maker has uploaded the first source. ownsIt says that her own function has made the result.
-func (w *world) judgeTeamResult(p, dir string, sources []string, maker party, ownsIt bool) error {
+// isUnpacked says that the new folder is a result too.
+func (w *world) judgeTeamResult(p, dir string, sources []string, maker party, ownsIt, isUnpacked bool) error {
 	for _, person := range persons {
 		readable, err := w.readable(person, []string{p})
 		if err != nil {
 			return err
 		}
-		meant := w.readsResult(person, dir, sources, person == maker)
+		meant := w.readsResult(person, dir, sources, person == maker, isUnpacked)
 		if person == maker && ownsIt {
 			meant = must
 		}
@@ -168,13 +169,22 @@ func (w *world) judgeTeamResult(p, dir string, sources []string, maker party, ow
 }
 
 // readsResult returns the verdict for a person and a result below dir.
-func (w *world) readsResult(person party, dir string, sources []string, isUploader bool) verdict {
+func (w *world) readsResult(person party, dir string, sources []string, isUploader, isUnpacked bool) verdict {
 	meant := must
 	for _, p := range append([]string{dir}, sources...) {
 		meant = min(meant, w.reads(person, p, w.intent[p]))
 	}
 	// An ACL cannot say "in both groups", so the others need one share that covers all sources.
+	// If a team passes through dir, no team that lacks dir can stand for its members who have dir.
+	passesThrough := func(with party) bool {
+		isBelow := func(p string) bool { return w.intent[p].has(with) || w.intent[p].perhaps[with] }
+		return !w.intent[dir].has(with) && !w.intent[dir].has(everybody) && slices.ContainsFunc(w.intent.below(dir), isBelow)
+	}
 	coversAll := func(with party) bool {
+		lacksDir := with != person && !w.intent[dir].has(with)
+		if isUnpacked && lacksDir && slices.ContainsFunc(teams, passesThrough) {
+			return false
+		}
 		return !slices.ContainsFunc(sources, func(p string) bool {
 			return !w.intent[p].has(with) && !w.intent[p].has(everybody)
 		})
@@ -190,9 +200,9 @@ func (w *world) readsResult(person party, dir string, sources []string, isUpload
 }
 
 // judgeFunction checks that a person's function reads exactly the files that she can. That of a
-// removed user must not run.
+// removed user or a viewer must not run.
 func (w *world) judgeFunction(person party) error {
-	if w.isGone(person) {
+	if !w.runsFunctions(person) {
 		return w.judgeWaking(person, "common")
 	}
 	files := slices.DeleteFunc(w.intent.paths(), func(p string) bool { return w.intent[p].isDir })
@@ -211,8 +221,12 @@ func (w *world) judgeFunction(person party) error {
 	return nil
 }
 
+func (w *world) runsFunctions(person party) bool {
+	return !w.isGone(person) && w.office.roles[person] != roleViewer
+}
+
 // judgeWaking checks that a file in a folder wakes a person's function if she can browse to it, and
-// does not if the folder is closed to her, or she is removed.
+// does not if the folder is closed to her, or she is removed or a viewer.
 func (w *world) judgeWaking(person party, dir string) error {
 	u := w.office.user(person)
 	w.calls++
@@ -234,7 +248,7 @@ func (w *world) judgeWaking(person party, dir string) error {
 			meant = min(meant, undecided)
 		}
 	}
-	if w.isGone(person) {
+	if !w.runsFunctions(person) {
 		meant = mustNot
 	}
 	if woken := err == nil; meant == must && !woken || meant == mustNot && woken {

@@ -45,7 +45,10 @@ func changeRole(c *chooser) []step {
 			}
 			w.office.roles[person] = role
 			_, err := admin.Call[admin.User](context.Background(), w.node, "user.set", map[string]any{"name": u.name, "role": role})
-			return err
+			if err != nil {
+				return err
+			}
+			return w.judgeFunction(person)
 		})
 	}
 	steps := slices.Concat(addingKey(person, c.oneIn(2)), setting(role))

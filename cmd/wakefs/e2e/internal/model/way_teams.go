@@ -607,7 +607,7 @@ func makeResult(c *chooser) []step {
 		if !got.ok {
 			return faultf("intent: a function cannot make a result", "it %v", got)
 		}
-		if err := w.judgeTeamResult(folder+"/f", out, sources, maker, isHers); err != nil {
+		if err := w.judgeTeamResult(folder+"/f", out, sources, maker, isHers, verb == "unpack"); err != nil {
 			return err
 		}
 		return w.post(maker, "delete", folder, url.Values{"confirmed": {"yes"}})
