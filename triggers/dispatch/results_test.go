@@ -154,6 +154,29 @@ func TestResultInFolderWithDefaultACL(t *testing.T) {
 	}
 }
 
+// Bob has a passage through the team's folder to /team/in, which he shares with the team.
+func TestFolderOfResultsIsClosedToGuests(t *testing.T) {
+	for _, source := range []string{"/team/in/f", "/public"} {
+		c := newCluster(t)
+		c.AsRoot(func(w testcluster.World, _ *host.Host) {
+			w.MakeFile("/public", ada, ada, 0o644)
+			w.MakeFolder("/team", ada, ada, 0o750)
+			w.MakeFolder("/team/in", ada, ada, 0o750)
+			w.MakeFile("/team/in/f", ada, ada, 0o640)
+			must(t, w.SetXattr("/team", acl.Access, testcluster.ACLOf(1, 5, 5, 0)))
+			must(t, w.SetXattr("/team", acl.Default, acl.FromMode(0o750).Bytes()))
+			for _, p := range []string{"/team/in", "/team/in/f"} {
+				must(t, w.SetXattr(p, acl.Access, testcluster.ACLOf(7, 5, 7, 0)))
+			}
+			must(t, w.WriteFileFrom("/team/out/f", nil, source))
+			must(t, w.Inherit("/team/out", source))
+		})
+		if got := c.readersOf("/team/out/f"); got != "ada friend" {
+			t.Errorf("%q can read the result of %s", got, source)
+		}
+	}
+}
+
 // Bob sets the default ACL between the call's check and its commit.
 func TestDefaultACLSetDuringTheCall(t *testing.T) {
 	for name, write := range map[string]func(w testcluster.World) error{

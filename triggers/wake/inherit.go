@@ -77,8 +77,9 @@ func (c *Context) createBeside(dst, src string) (*Writer, error) {
 }
 
 // Inherit gives an existing file the owner and permissions that CreateFrom would give a new one. A
-// directory can also be entered by those who may read it. Inherit returns fs.ErrPermission instead
-// of changing the owner of a file that has other hard links.
+// directory can also be entered by those who may read it, but is closed to those who have only a
+// passage through the one above. Inherit returns fs.ErrPermission instead of changing the owner of
+// a file that has other hard links.
 func (c *Context) Inherit(name string, from ...string) error {
 	err := c.derive("inherit", name, from, c.host.RestrictResult)
 	failed, ok := errors.AsType[*fs.PathError](err)

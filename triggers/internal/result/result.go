@@ -58,6 +58,8 @@ type Deriver struct {
 	// DefaultACL returns the directory of a file, with its default ACL in place of the access ACL.
 	// It may be nil.
 	DefaultACL func(name string) (Inode, error)
+	// Above returns the directory of a file. It may be nil.
+	Above func(name string) (Inode, error)
 }
 
 func (d *Deriver) publishes(name string) bool { return d.Publishes != nil && d.Publishes(name) }
@@ -178,6 +180,12 @@ func (d *Deriver) restrict(name string, file *Inode, s *sources, mayBeNew bool) 
 		return err
 	}
 	list := s.audience.List(file.UID, file.GID, file.IsDir())
+	if file.IsDir() {
+		var err error
+		if list, err = d.withoutGuests(name, file, list, s); err != nil {
+			return err
+		}
+	}
 	if !file.IsDir() && file.Mode&(fs.ModeSetUID|fs.ModeSetGID|fs.ModeSticky) != 0 {
 		if err := d.Files.SetAttr(name, wake.Change{Mode: new(iofs.FileMode(list.Mode()))}); err != nil {
 			return err

@@ -47,7 +47,9 @@ func (h *Host) SetAccess(name string, from []string, change wake.Change) (isWhol
 }
 
 func (h *Host) deriver() *result.Deriver {
-	d := &result.Deriver{Files: h, UID: h.cred.UID, Publishes: h.publishes, DefaultACL: h.defaultAbove}
+	d := &result.Deriver{
+		Files: h, UID: h.cred.UID, Publishes: h.publishes, DefaultACL: h.defaultAbove, Above: h.above,
+	}
 	if h.Account != nil {
 		d.Account = func(uid uint32) (*fs.Cred, error) {
 			cred, err := h.Account(uid)
@@ -171,6 +173,16 @@ func (h *Host) dirInode(dir *fs.Attr) (result.Inode, error) {
 		return h.inode(dir.Ino)
 	}
 	return result.Inode{Attr: *dir, ACL: list}, nil
+}
+
+// above returns the directory of a file.
+func (h *Host) above(name string) (result.Inode, error) {
+	dir, _, err := h.paths.Parent(h.ctx, name)
+	if err != nil {
+		return result.Inode{}, toScript(err)
+	}
+	n, err := h.dirInode(&dir)
+	return n, toScript(err)
 }
 
 // defaultAbove returns the directory of a file, with its default ACL in place of the other. As in
