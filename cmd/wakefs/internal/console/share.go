@@ -215,7 +215,12 @@ func (r *request) openLinked() (*userfs.File, error) {
 	return nil, cmp.Or(err, errLinkOver)
 }
 
-// openByPath opens the file of a link that release 0.10.0 or earlier has signed for a path.
+// longestLifeByPath is the longest life for which a link was signed for a path.
+const longestLifeByPath = 7 * 24 * time.Hour
+
+// openByPath opens the file of a link that release 0.10.0 or earlier has signed for a path. Its
+// token has an expiry but no time of signing, so the file must have had the path at the earliest
+// possible time.
 func (r *request) openByPath() (_ *userfs.File, err error) {
 	token := account.ParseToken(r.field("token"))
 	if r.signer, err = r.signerOf(token, r.filePath()); err != nil {
@@ -228,7 +233,8 @@ func (r *request) openByPath() (_ *userfs.File, err error) {
 
 	ctx, cancel := r.s.withMetaTimeout(r.Context())
 	defer cancel()
-	signed, err := publiclink.WasSignedFor(ctx, r.s.o.Meta, token, r.filePath(), f.Attr.Ino)
+	earliestSigning := time.Unix(token.Expires, 0).Add(-longestLifeByPath)
+	signed, err := s3.HadPathBefore(ctx, r.s.o.Meta, r.filePath(), f.Attr.Ino, earliestSigning)
 	if !signed {
 		f.Close()
 		return nil, cmp.Or(err, errLinkOver)
