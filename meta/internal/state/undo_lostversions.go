@@ -103,6 +103,9 @@ func (t *txn) keepIfOverwritten(s *stats, inv *fs.Invocation, file fs.Ino, o *ou
 	if err != nil {
 		return err
 	}
+	if isVoid, err := t.isUndoneResult(n); isVoid || err != nil {
+		return err
+	}
 	isLost := n == nil || n.Nlink == 0 || n.IsRegular() && n.Overwritten > o.covers
 	for _, p := range t.call.parts[inv.ID] {
 		if !isLost && err == nil {
@@ -129,6 +132,16 @@ func (t *txn) keepIfOverwritten(s *stats, inv *fs.Invocation, file fs.Ino, o *ou
 		return err
 	}
 	return t.keepUndoneAsLost(s, &h, &c)
+}
+
+// isUndoneResult reports whether a file, which may be nil, has gone with the undo of the call that
+// made it. Nothing is owed for such a version.
+func (t *txn) isUndoneResult(n *inode) (bool, error) {
+	if n == nil || n.Nlink > 0 || n.Origin.Trigger == "" {
+		return false, nil
+	}
+	h, err := RecordOfCall(t.v, n.Origin.Invocation)
+	return h.UndoneBy != 0, unlessNotFound(err)
 }
 
 // hasOverwrittenPart reports whether a part has taken the place of a content that a call has used.
