@@ -25,6 +25,7 @@ type inode struct {
 	emptied   bool     // truncated it to 0 bytes
 	reimplied bool     // deleted or made the object that stands for the directory
 	relocated bool     // moved its data
+	rewritten bool     // truncated it while it was empty, which is how an empty file is written
 	reverted  bool     // gave it the content of an earlier time
 	purged    bool     // hid it from the existing holds
 	heldBy    fs.TxNum // the StepRecord of an undo that it completed, or noHold

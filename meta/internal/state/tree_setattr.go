@@ -20,6 +20,7 @@ func (t *txn) setAttr(op *fs.SetAttr, r *fs.OpResult) error {
 	before := n.Version
 	if op.Set&fs.SetSize != 0 {
 		n.emptied = n.emptied || op.Size == 0 && n.Size > 0 && op.Set&fs.SetResume == 0
+		n.rewritten = n.rewritten || op.Size == 0 && n.Size == 0
 		if op, err = t.truncationStep(op, n, r); err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 // setOrigin gives an inode that the Tx has edited its origin. Only new content changes that.
 func (u *txUndo) setOrigin(n *inode) error {
 	origin := n.Origin
-	if n.data || n.made {
+	if n.data || n.made || n.rewritten {
 		var err error
 		if origin, err = u.originOf(n.Ino); err != nil {
 			return err
