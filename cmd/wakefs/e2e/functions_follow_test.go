@@ -235,7 +235,10 @@ func TestPartThatWasPutAsideCountsUntilTheNextDelivery(t *testing.T) {
 	n.write("in/d1", "1 aside")
 	wantTreeLines(t, n.exits(exitAttention, "wait --file /in/d1"), "  convert rejected /failed/b.csv: this is no part")
 	n.write("in/d1", "1")
+	n.exits(exitAttention, "wait --file /in/d1", `"/converted/d1/b.csv"`, "a part that the delivery no longer has")
+	n.script("rm mnt/converted/d1/b.csv")
 	n.exits(exitOK, "wait --file /in/d1")
+	n.expect("sums/d1", "1")
 }
 
 func TestRunWaitsForSampleWithoutItsMarker(t *testing.T) {
