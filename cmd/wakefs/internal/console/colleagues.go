@@ -253,3 +253,14 @@ func sharedPage(r *request) (reply, error) {
 		Complete bool
 	}{paginate(r, "page", found, accessPage), complete}}, err
 }
+
+// homesAndAbove returns the folders in which a search for shares begins.
+func (n *names) homesAndAbove() map[string]bool {
+	homes := map[string]bool{"/home": true} // it may have only those of removed users
+	for _, other := range n.directory().Users {
+		for dir := other.Home; len(dir) > 1; dir = path.Dir(dir) {
+			homes[dir] = true
+		}
+	}
+	return homes
+}

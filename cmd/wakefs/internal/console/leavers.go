@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"path"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/userfs"
 	"github.com/wakefs/wakefs/fs"
@@ -28,15 +27,4 @@ func HandOverUploads(ctx context.Context, o Options, former fs.Cred) error {
 		Owner: o.Owner, Accounts: func() []fs.Cred { return creds }, IsHome: all.isHome,
 	}
 	return files.HandOver(ctx, former)
-}
-
-// homesAndAbove returns the folders in which a search for shares begins.
-func (n *names) homesAndAbove() map[string]bool {
-	homes := map[string]bool{"/home": true} // it may have only those of removed users
-	for _, other := range n.directory().Users {
-		for dir := other.Home; len(dir) > 1; dir = path.Dir(dir) {
-			homes[dir] = true
-		}
-	}
-	return homes
 }
