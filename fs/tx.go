@@ -22,7 +22,7 @@ type Tx struct {
 	// Locked names other files on which the Tx's process has write locks. The leader refuses the Tx
 	// if the session has lost one of those.
 	Locked []Ino
-	// ReadIn, if not 0, is the Tenure in which a Speculation has read. In any other, the Tx fails
+	// ReadIn, if not 0, is the Tenure in which its author has read. In any other, the Tx fails
 	// with KindConflict unless it is applied already: a session sees its own uncommitted Txs, so a
 	// Version in Pre may stand for a lost change. Release 0.10.0 ignores the field.
 	ReadIn Tenure

@@ -18,7 +18,9 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -52,6 +54,10 @@ type Store struct {
 	// idle has the open uploads that the last Sweep found abandoned, with their times. Only Sweep
 	// uses it.
 	idle map[fs.Ino]int64
+
+	// tenure is the last known one, or nil. The writer's session reads versions that a change of
+	// leader may lose and then reuse, so a Tx that depends on them has fs.Tx.ReadIn.
+	tenure atomic.Pointer[fs.Tenure]
 
 	mu   sync.Mutex
 	held map[fs.Ino]int // files that must outlive their names
@@ -163,6 +169,7 @@ func (s *Store) plan(p planner) (*fs.Tx, error) {
 // change plans and commits a Tx, and starts over if something has changed in between.
 func (s *Store) change(ctx context.Context, p planner) (fs.Result, error) {
 	for range maxTries {
+		tenure := s.tenure.Load()
 		tx, err := s.plan(p)
 		if fs.KindOf(err) == fs.KindConflict {
 			continue
@@ -170,13 +177,38 @@ func (s *Store) change(ctx context.Context, p planner) (fs.Result, error) {
 		if err != nil || tx == nil {
 			return fs.Result{}, err
 		}
+
+		needsTenure := slices.ContainsFunc(tx.Pre, func(pre fs.Pre) bool { return pre.Kind != fs.PreEntry })
+		if needsTenure && tenure == nil {
+			s.learnTenure(ctx)
+			continue
+		}
+		if needsTenure {
+			tx.ReadIn = *tenure
+		}
+
 		switch res, err := s.propose(ctx, tx); fs.KindOf(err) {
-		case fs.KindConflict, fs.KindExists, fs.KindNotFound, fs.KindIsDir, fs.KindNotDir, fs.KindNotEmpty, fs.KindNoAttr:
+		case fs.KindConflict:
+			if needsTenure {
+				s.learnTenure(ctx)
+			}
+		case fs.KindExists, fs.KindNotFound, fs.KindIsDir, fs.KindNotDir, fs.KindNotEmpty, fs.KindNoAttr:
 		default:
 			return res, err
 		}
 	}
 	return fs.Result{}, fault.SlowDown.New("others keep changing this path; try again")
+}
+
+// learnTenure asks for the leader's tenure. If that fails, the next plan waits for a leader, and
+// change asks again.
+func (s *Store) learnTenure(ctx context.Context) {
+	view := s.o.Writer.Speculate(fs.SpeculateOptions{})
+	defer view.Close(ctx) // if this fails, the leader evicts the view eventually
+
+	if tx := view.Tx(); tx.ReadIn != 0 || view.TxErr() == nil { // release 0.10.0 has none
+		s.tenure.Store(new(tx.ReadIn))
+	}
 }
 
 // create adds an operation that creates a file or folder to a Tx, and returns its number.
