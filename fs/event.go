@@ -229,6 +229,9 @@ type Trigger struct {
 	EverySince int64 `json:"-"`
 }
 
+// WatchVersion is the Version of a watch, which has no source.
+const WatchVersion = "watch"
+
 // LimitKind says what a Limit counts.
 type LimitKind uint8
 

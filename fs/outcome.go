@@ -125,6 +125,14 @@ type Repetition struct {
 	// Original is a file that such a call has handled, and of which this one is a copy. The two count
 	// as a rename once that file is gone.
 	Original Ino
+	// Doubtful says that the records cannot tell, so that a person must.
+	Doubtful bool
+	// Undecided names the function whose next call will show whether the effects for the original of
+	// this copy add up.
+	Undecided string
+	// Beginning is such a call for an earlier version, to which the file has only been appended. It
+	// is set only for a query about a call that adds up, and only under a rule with EventReady.
+	Beginning InvocationID
 }
 
 // Text says for the log why an arrival with Call is dropped.

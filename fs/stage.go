@@ -12,6 +12,8 @@ package fs
 //  3. The call is for a unit, and reads or lists a result of a part's earlier version, which no
 //     event is going to replace.
 //  4. The call is for a unit, within which a unit of another function lacks its head.
+//  5. The call is for a file with mates, and the event is queued for a result of an earlier call for
+//     that file. Only its call shows whether the earlier pair is used (Repetition.Used).
 //
 // For a folder of results, the files beside their sources count as parts too.
 
@@ -56,7 +58,7 @@ type OpenEvent struct {
 	Trigger  string       `json:"function"`
 	Path     string       `json:"path"`
 	State    FileState    `json:"state"`               // of its file
-	ByResult bool         `json:"by_result,omitempty"` // rule 2 applies
+	ByResult bool         `json:"by_result,omitempty"` // rule 2 or 5 applies
 }
 
 // Append encodes the Ancestor as a framed record.

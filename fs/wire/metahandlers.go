@@ -344,7 +344,8 @@ func serveRepetition(ctx context.Context, m fs.Meta, r *request) error {
 	}
 	rep, err := m.Repetition(ctx, trigger, id, addsUp)
 	r.out = fs.AppendUint(fs.AppendBytes(fs.AppendUint(r.out, rep.Call), rep.Used), rep.Original)
-	r.out = fs.AppendBool(r.out, rep.Remakes)
+	r.out = fs.AppendUint(fs.AppendBytes(fs.AppendBool(r.out, rep.Remakes), rep.Undecided), rep.Beginning)
+	r.out = fs.AppendBool(r.out, rep.Doubtful)
 	return err
 }
 

@@ -277,7 +277,8 @@ func (s *metaSession) Repetition(ctx context.Context, trigger string, id fs.Invo
 		return fs.Repetition{}, err
 	}
 	rep := fs.Repetition{Call: fs.InvocationID(cl.d.Uint()), Used: cl.d.String(), Original: fs.Ino(cl.d.Uint())}
-	rep.Remakes = cl.d.Bool()
+	rep.Remakes, rep.Undecided, rep.Beginning = cl.d.Bool(), cl.d.String(), fs.InvocationID(cl.d.Uint())
+	rep.Doubtful = cl.d.Bool()
 	return rep, cl.decodeErr()
 }
 

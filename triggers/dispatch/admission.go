@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -118,6 +119,7 @@ func (a *admission) add(v *admit.Verdict, spec *script.Spec) {
 	}
 	if isReady || shown.Event.Step > 0 {
 		a.pass.Judged = append(a.pass.Judged, v.Reads...)
+		a.pass.ReadIn = cmp.Or(a.pass.ReadIn, v.ReadIn)
 	}
 	if why := v.File.Unfinished(); why != "" && shown.Event.Step == 0 {
 		a.notes += fmt.Sprintf("wakefs: %q is unfinished: %s\n", shown.Event.Path, why)

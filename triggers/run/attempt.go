@@ -3,6 +3,7 @@ package run
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -123,7 +124,7 @@ func (a *attempt) examineCluster() {
 func (a *attempt) examineFailure(ctx context.Context) {
 	f, tx := &a.facts, a.host.Tx()
 	a.examineCluster()
-	f.changedSinceGate = !a.pass.Covers(tx.Pre)
+	f.changedSinceGate = !a.pass.Covers(tx)
 	f.advice = a.advice(tx.Pre)
 
 	// The check costs a request, and counts as a conflict towards the function's read view.
@@ -136,7 +137,12 @@ func (a *attempt) examineFailure(ctx context.Context) {
 func (a *attempt) store(ctx context.Context) {
 	h, e, f := a.host, a.entry, &a.facts
 	if a.pass != nil {
-		if dropped, err := a.judgeEffect(ctx); dropped || err != nil {
+		dropped, err := a.judgeEffect(ctx)
+		if _, isUnsafe := errors.AsType[*host.UnsafeError](err); isUnsafe {
+			f.storeErr = err
+			return
+		}
+		if dropped || err != nil {
 			f.lostErr, f.commitErr = err, fs.Errorf("commit", fs.KindConflict, "", "another call has handled its file")
 			return
 		}
@@ -144,7 +150,7 @@ func (a *attempt) store(ctx context.Context) {
 
 	a.tx, f.storeErr = h.Fold(ctx)
 	a.examineCluster()
-	f.changedSinceGate = f.storeErr == nil && !a.pass.Covers(a.tx.Pre)
+	f.changedSinceGate = f.storeErr == nil && !a.pass.Covers(a.tx)
 	if classify(f).Kind != EndDone {
 		return
 	}

@@ -14,7 +14,8 @@ const appendsLeftOut = "what this call has appended is left out, since an earlie
 // created a program's table, and under fs.Repetition.Remakes. If the effects of this call are all
 // in its transaction, they can still be left out.
 //
-// After dropped, the call must end with a conflict, and runs again if it has other events.
+// After dropped, the call must end with a conflict, and runs again if it has other events. The
+// errors are a *host.UnsafeError, and those of the metadata.
 func (a *attempt) judgeEffect(ctx context.Context) (dropped bool, err error) {
 	a.effect = a.host.Effect()
 	addsUp := a.effect >= host.MayAddUp
@@ -62,6 +63,11 @@ func (a *attempt) handledEvents(ctx context.Context, addsUp bool) (ids []fs.Invo
 		}
 		if rep.Call != 0 {
 			ids, reason = append(ids, inv.ID), rep.Text()
+		}
+		if rep.Beginning != 0 && !inv.Retried() && !inv.GivenUp() {
+			if err := a.host.RefuseSecondBooking(inv.Event.Path, rep.Beginning); err != nil {
+				return nil, "", err
+			}
 		}
 	}
 	return ids, reason, nil

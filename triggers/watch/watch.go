@@ -147,7 +147,7 @@ func (w *Watches) begin(ctx context.Context, name string, match fs.Match, q *fun
 	}
 	// Disabled keeps the dispatcher from running it. Idle marks an ephemeral watch.
 	tx := &fs.Tx{Time: w.clock(), Ops: []fs.Op{&fs.PutTrigger{
-		Trigger: fs.Trigger{Name: name, Version: "watch", Disabled: true, Idle: !q.Keep, On: []fs.Match{match}},
+		Trigger: fs.Trigger{Name: name, Version: fs.WatchVersion, Disabled: true, Idle: !q.Keep, On: []fs.Match{match}},
 		Source:  []byte("no script"),
 	}}}
 	_, err = w.meta.Propose(ctx, tx, fs.Committed)

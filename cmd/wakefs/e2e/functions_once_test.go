@@ -218,6 +218,64 @@ func TestConverterBeforeALedger(t *testing.T) {
 	n.exits(exitAttention, "files join --check", "overwritten before its call")
 }
 
+func TestPairIsNotMixedWhileItsResultWaits(t *testing.T) {
+	n := startNode(t)
+	n.deploy("book", booking("//wake:on ready /joined/*", ""))
+	n.deploy("join", handler("//wake:on ready /in/*.csv\n//wake:needs {name}.xml", `head, _ := c.ReadText(e.Path)
+		mate, _ := c.ReadText(e.Path + ".xml")
+		return c.WriteFile("/joined/"+e.Name, []byte(head+"+"+mate))`))
+	awaitReason := func(reason string) {
+		t.Helper()
+		n.eventually("the event waits", func() error {
+			if said := n.ok("function", "waiting", "join"); !strings.Contains(said, reason) {
+				return errors.New(said)
+			}
+			return nil
+		})
+	}
+	n.ok("function", "disable", "book")
+	n.write("in/a.csv", "mon")
+	n.write("in/a.csv.xml", "mon")
+	n.exits(exitOK, "wait join --file /in/a.csv --timeout 1m")
+
+	n.write("in/a.csv", "tue")
+	awaitReason("book")
+	n.ok("function", "enable", "book")
+	awaitReason("is sent again")
+	n.write("in/a.csv.xml", "tue")
+	n.ok("function", "wait")
+	n.expect("book", "mon+mon tue+tue ")
+}
+
+func TestFileThatGrowsIsNotBookedAgain(t *testing.T) {
+	n := startNode(t)
+	n.deploy("book", booking("//wake:on ready /in/*", ""))
+	n.deploy("tail", handler("//wake:on ready /in/*", `text, _ := c.ReadText(e.Path)
+		seen, _ := c.ReadText("/seen")
+		out, err := c.Append("/tail")
+		if err != nil {
+			return err
+		}
+		out.Write([]byte(text[len(seen):]))
+		out.Close()
+		return c.WriteFile("/seen", []byte(text))`))
+	n.write("in/a", "mon")
+	n.ok("function", "wait")
+
+	file, err := os.OpenFile(n.path("in/a"), os.O_WRONLY|os.O_APPEND, 0)
+	n.must(err)
+	_, err = file.WriteString("tue")
+	n.must(errors.Join(err, file.Close()))
+	n.awaitFunctions(true)
+	n.exits(exitAttention, "files book --check", "has grown since", "retry")
+	n.expect("book", "mon ")
+	n.expect("tail", "montue")
+
+	n.ok("function", "retry", "book")
+	n.ok("function", "wait")
+	n.expect("book", "mon montue ")
+}
+
 func TestMoveOverS3IsAMove(t *testing.T) {
 	n := startNode(t, "--s3", "127.0.0.1:0")
 	n.deploy("book", booking("//wake:on ready /inbox/*", ""))

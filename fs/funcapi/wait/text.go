@@ -50,6 +50,8 @@ func (r Reason) Text() string {
 		return "it waits until " + file + " is sent again too, since an earlier call has used that file"
 	case CopiedFile:
 		return "it waits until the original of " + file + " is deleted, since an earlier call has handled that file"
+	case DoubtfulFile:
+		return "it waits for a person, since an earlier call may have handled " + file + " already"
 	case Stage:
 		return "it waits for " + function + ", which has yet to handle " + file
 	case FailedStage:

@@ -43,6 +43,7 @@ const (
 	UnfinishedFile Cause = "unfinished-file" // Detail says how its writer has broken off
 	UsedFile       Cause = "used-file"       // a part of a pair, whose other part has been sent again
 	CopiedFile     Cause = "copied-file"     // a copy of a handled file, which may be moving
+	DoubtfulFile   Cause = "doubtful-file"   // it may have been handled; only a person can tell
 	Lock           Cause = "lock"            // on a mount, of a file that a program wants to write
 )
 
@@ -73,8 +74,12 @@ func (c Cause) OfCluster() bool {
 
 // OfFile reports whether a file has yet to arrive or to become whole.
 func (c Cause) OfFile() bool {
-	return c == MissingFile || c == OpenFile || c == UnfinishedFile || c == UsedFile || c == CopiedFile
+	return c == MissingFile || c == OpenFile || c == UnfinishedFile || c.OfRepetition()
 }
+
+// OfRepetition reports whether a call could repeat the effects of an earlier one. A person can ask
+// for the call all the same.
+func (c Cause) OfRepetition() bool { return c == UsedFile || c == CopiedFile || c == DoubtfulFile }
 
 // OfStage reports whether another function has yet to finish its work.
 func (c Cause) OfStage() bool { return c == Stage || c == FailedStage }

@@ -250,6 +250,7 @@ func (t *txn) overwrite(n *inode, off, end int64) error {
 	covered, err := t.cut(n, off, end)
 	hasArrivedSince := n.Arrived != 0 && n.Arrived >= n.Overwritten
 	if covered > 0 && hasArrivedSince && t.events.wants(fs.EventArrive) && t.revised() {
+		err = orElse(err, t.announceDestroyed(n, maxOverwrittenParts, func() (string, error) { return t.path(n) }))
 		n.Overwritten = n.Version + 1
 	}
 	return err

@@ -182,6 +182,9 @@ func (t *txn) outcomeOfCall(op *fs.Ack, inv *fs.Invocation, n *inode, reason str
 	if op.HalfWritten {
 		o.marks |= markHalfWritten
 	}
+	if n.IsRegular() && n.Size == 0 {
+		o.marks |= markEmpty
+	}
 	if op.Certain {
 		o.marks |= markCertain
 	}

@@ -13,7 +13,14 @@ import (
 //
 //	the original is handled once, and is still there   the copy waits for a person
 //	it is handled once, and is gone or has changed     a rename: the copy is skipped
+//	its call has yet to end                            the copy waits for that call
 //	it is deleted before its call                      a move: see describeLoss
+//
+// A part of a unit is handled once if such a call has used it. The file of a converter is if a
+// later stage has such calls (ledger.feeds): a second result would be a new file there.
+//
+// The copy's entry has the successful call for the original, or 0, with markAddsUp. madeBy is the
+// arrival of the original that was queued at the time of the copy, or 0.
 
 // An original is the version of another file from which all bytes of a file were cloned.
 type original struct {
@@ -79,7 +86,7 @@ func (t *txn) noteCopyFor(w *subscriber, op *fs.Clone, from string, src, dst *in
 	if err != nil || s == nil {
 		return err
 	}
-	rep, err := w.repetitionOfCopy(t.v, s.id, from, src, list)
+	rep, err := w.repetitionOfCopy(t.v, s, from, src, list)
 	if err != nil {
 		return err
 	}
@@ -88,12 +95,12 @@ func (t *txn) noteCopyFor(w *subscriber, op *fs.Clone, from string, src, dst *in
 		ledger: s.id.sources(), verdict: verdictOpen,
 		original: original{ino: src.Ino, data: src.DataVersion, version: src.Version, size: src.Size},
 	}
-	last, inherited := list.once(w, s.id, src), list.copyEntry(s.id, src.DataVersion)
-	switch {
-	case last != nil:
-		o.call = last.call
+	last, _ := list.successWith(w, s, &o.original)
+	switch inherited := list.copyEntry(s.id, src.DataVersion); {
+	case last != nil && (last.isUnrepeatable(w) || !s.isConverter(w)):
+		o.call, o.marks = last.call, last.marks&markAddsUp
 	case inherited != nil && (!isSelected || rep != fs.Repetition{}): // src is owed no call
-		o = *inherited
+		o, o.madeBy = *inherited, 0
 	case !isSelected || s.isConverter(w):
 		return nil
 	}
@@ -107,46 +114,111 @@ func (t *txn) noteCopyFor(w *subscriber, op *fs.Clone, from string, src, dst *in
 			return err
 		}
 	}
-	if err := t.queue.putBeside(dst, o); err != nil || !o.isWholeCopy(dst) {
-		return err
+	if o.isWholeCopy(dst) {
+		err = t.editAnnounced(o.original.ino, func(inv *fs.Invocation) bool {
+			isOfOriginal := inv.Trigger == w.name && inv.Announced.Content == o.original.data
+			if isOfOriginal {
+				inv.Announced.Copy, o.madeBy = dst.Ino, max(o.madeBy, inv.ID)
+			}
+			return isOfOriginal
+		})
 	}
+	return orElse(err, t.queue.putBeside(dst, o))
+}
 
-	return t.editAnnounced(o.original.ino, func(inv *fs.Invocation) bool {
-		inv.Announced.Copy = dst.Ino
-		return inv.Trigger == w.name && inv.Announced.Content == o.original.data
+// successWith returns the record of a call that still counts and has accepted an original, as its
+// file or as a part, or nil. isKnown is false if there is no record of that content at all.
+func (l outcomes) successWith(w *subscriber, s *stats, from *original) (last *outcome, isKnown bool) {
+	for i := range l {
+		o := &l[i]
+		isOfCall := o.ledger == s.id || o.ledger == s.id.earlier() || (o.ledger == s.id.parts() && o.verdict == verdictDone)
+		if !isOfCall || o.covers < from.data || o.covers > from.version {
+			continue
+		}
+
+		isKnown = true
+		if o.verdict == verdictDone && !o.undone && (last == nil || o.isUnrepeatable(w)) {
+			last = o
+		}
+	}
+	return last, isKnown
+}
+
+// recordAtCopy gives the entry of a copy the call that has accepted its original since. Without
+// history, the original's own records end with that file.
+func (t *txn) recordAtCopy(s *stats, inv *fs.Invocation, m marks) error {
+	if inv.Announced.Copy == 0 {
+		return nil
+	}
+	return t.editOutcomes(inv.Announced.Copy, func(o *outcome) bool {
+		isOfCall := o.ledger == s.id.sources() && o.original.ino != 0 && o.madeBy == inv.ID
+		if isOfCall {
+			o.call, o.marks = inv.ID, m
+		}
+		return isOfCall
 	})
 }
 
 // repetitionOfCopy applies the rule of outcome_once.go to n if it is a copy. list has its outcomes.
-func (w *subscriber) repetitionOfCopy(r kv.Reader, id ledgerID, p string, n *inode, list outcomes) (rep fs.Repetition, err error) {
-	entry := list.copyEntry(id, n.DataVersion)
-	hasOwnRecord := slices.ContainsFunc(list, func(o outcome) bool { return o.ledger == id && o.coversContent(n) })
-	if !entry.isWholeCopy(n) || hasOwnRecord || w.hasParts() || (w.followsNames(p) && !w.once) {
+func (w *subscriber) repetitionOfCopy(r kv.Reader, s *stats, p string, n *inode, list outcomes) (rep fs.Repetition, err error) {
+	entry := list.copyEntry(s.id, n.DataVersion)
+	if !entry.isWholeCopy(n) || list.hasRecordOf(s.id, n) || (w.followsNames(p) && !w.once) {
 		return rep, nil
 	}
-
-	// The call may have ended since the copy, or been undone. Without history, records end with their
-	// file.
-	call, from := entry.call, &entry.original
-	records, err := getOutcomes(r, from.ino)
-	for _, o := range records {
-		if (o.ledger == id || o.ledger == id.earlier()) && from.data <= o.covers && o.covers <= from.version {
-			call = 0
-			if o.isUnrepeatable(w) {
-				call = o.call
-				break
-			}
-		}
-	}
-	if err != nil || call == 0 {
+	from := &entry.original
+	now, err := getInode(r, from.ino)
+	if unlessNotFound(err) != nil {
 		return rep, err
 	}
+	isThere := err == nil && now.Nlink > 0 && now.DataVersion == from.data
 
-	now, err := getInode(r, from.ino)
-	if err == nil && now.Nlink > 0 && now.DataVersion == from.data {
-		return fs.Repetition{Original: from.ino}, nil
+	// The call may have ended since the copy, or been undone.
+	records, err := getOutcomes(r, from.ino)
+	last, isKnown := records.successWith(w, s, from)
+	if !isKnown && entry.call != 0 {
+		last = &outcome{call: entry.call, marks: entry.marks}
 	}
-	return fs.Repetition{Call: call}, unlessNotFound(err)
+	switch {
+	case err != nil:
+	case last == nil && isThere:
+		var isQueued bool
+		if isQueued, err = exists(r, key1(nil, tagInvocation, entry.madeBy)); isQueued {
+			rep.Undecided = w.name
+		}
+	case last == nil:
+	case last.isUnrepeatable(w):
+		rep.Call, err = unlessUndone(r, last.call)
+	default:
+		rep, err = s.repetitionDownstream(r, last.call)
+	}
+
+	if rep.Call != 0 && isThere {
+		rep = fs.Repetition{Original: from.ino}
+	}
+	return rep, err
+}
+
+// repetitionDownstream says what a second result of a converter's call would be at the later stages.
+func (s *stats) repetitionDownstream(r kv.Reader, call fs.InvocationID) (rep fs.Repetition, err error) {
+	name := s.feeds
+	for range fs.MaxChain {
+		var next stats
+		if found, err := load(r, keyString(nil, tagStats, name), next.decode); !found || err != nil {
+			return rep, err
+		}
+
+		switch {
+		case next.hasOnce:
+			rep.Call, err = unlessUndone(r, call)
+			return rep, err
+		case next.habit.version == "" && next.Backlog > 0:
+			return fs.Repetition{Undecided: name}, nil
+		case next.habit.version == "" && next.Dead > 0:
+			return fs.Repetition{Doubtful: true}, nil
+		}
+		name = next.feeds
+	}
+	return rep, nil
 }
 
 // describeMoveToCopy is describeMove for the copy n of a version that is gone. If n has arrived at

@@ -90,3 +90,105 @@ func TestWhichCopiesOfAHandledFileRun(t *testing.T) {
 		})
 	}
 }
+
+func TestCopyWaitsForTheCallOfItsOriginal(t *testing.T) {
+	for _, addsUp := range []bool{false, true} {
+		c := newClerk(t, readyBelowIn(0))
+		c.addsUp = addsUp
+		c.send("/in/a", "monday")
+		c.copyParts("/in/a", "/in/b")
+		both := c.waiting()
+		if rep, err := RepetitionOf(c.v, "f", both[1].ID, false); rep.Undecided != "f" || err != nil {
+			t.Fatalf("the copy may overtake its original: %+v, %v", rep, err)
+		}
+
+		_, err := c.apply(c.callTx(&both[0]))
+		c.must(err)
+		c.do(c.removeOp("/in/a"))
+		c.reapAll()
+		c.wantCalls(map[bool]string{false: "/in/b"}[addsUp])
+	}
+}
+
+func TestUnitThatIsMovedByCopiesIsHandledOnce(t *testing.T) {
+	for head, rule := range unitRules {
+		booked := func(t *testing.T) *clerk {
+			c := newClerk(t, rule)
+			c.send("/in/d/a", "monday")
+			c.send("/in/d/b", "monday")
+			c.do(&fs.Commit{Ino: c.place("/in/d/done", fs.ModeRegular), Close: true})
+			c.wantCalls("/in/d" + head)
+			c.place("/in/e", fs.ModeDir)
+			return c
+		}
+		mark := func(c *clerk) { c.publish(c.join(), "/in/e/done") }
+
+		t.Run(rule.Globs[0]+" moved", func(t *testing.T) {
+			c := booked(t)
+			c.moveByCopy("/in/d/a", "/in/e/a")
+			c.copyParts("/in/d/b", "/in/e/b")
+			mark(c)
+			c.wantCalls("waits:copy")
+			c.do(c.removeOp("/in/d/b"))
+			c.wantCalls("")
+			c.wantLost("")
+		})
+		t.Run(rule.Globs[0]+" with a new part", func(t *testing.T) {
+			c := booked(t)
+			c.copyParts("/in/d/a", "/in/e/a")
+			c.send("/in/e/b", "tuesday")
+			mark(c)
+			c.wantCalls("/in/e" + head)
+		})
+	}
+}
+
+func TestPairThatIsMovedByCopies(t *testing.T) {
+	for name, test := range map[string]struct{ head, mate, want string }{
+		"both":     {"", "", ""},
+		"new head": {"tuesday", "", "waits:/in/b.xml"},
+		"new mate": {"", "tuesday", "waits:/in/b.csv"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newClerk(t, fs.Match{Events: readyEvents, Globs: []string{"/in/*.csv"}, Needs: []string{"{stem}.xml"}})
+			c.send("/in/a.xml", "monday")
+			c.send("/in/a.csv", "monday")
+			c.wantCalls("/in/a.csv")
+
+			bring := func(ending, content string) {
+				if content == "" {
+					c.moveByCopy("/in/a"+ending, "/in/b"+ending)
+				} else {
+					c.send("/in/b"+ending, content)
+				}
+			}
+			bring(".xml", test.mate)
+			bring(".csv", test.head)
+			c.wantCalls(test.want)
+		})
+	}
+}
+
+// f converts /in to /out, and g takes those results.
+func TestCopyAtAConverterFollowsTheLaterStage(t *testing.T) {
+	for _, books := range []bool{false, true} {
+		c := newClerk(t, readyBelowIn(0))
+		c.addsUp = false
+		c.put(fs.Trigger{Name: "g", On: []fs.Match{{Events: readyEvents, Globs: []string{"/out/*"}}}})
+		c.send("/in/a", "monday")
+		_, err := c.apply(c.callTx(&c.waiting()[0], c.newFile(c.resolve("/out"), "a")...))
+		c.must(err)
+
+		c.moveByCopy("/in/a", "/in/b")
+		both := c.waiting()
+		if rep, err := RepetitionOf(c.v, "f", both[1].ID, false); rep.Undecided != "g" || err != nil {
+			t.Fatalf("the copy does not wait for the later stage: %+v, %v", rep, err)
+		}
+
+		call := c.tx(&fs.Ack{ID: both[0].ID, AddsUp: books})
+		call.Chain = []string{"f", "g"}
+		_, err = c.apply(call)
+		c.must(err)
+		c.wantCalls(map[bool]string{false: "/in/b"}[books])
+	}
+}

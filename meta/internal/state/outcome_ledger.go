@@ -42,6 +42,9 @@ type ledger struct {
 	// remakes has, in brief, the version of the last call that added up, if that had fs.Ack.Remakes.
 	remakes string
 	habit   habit
+	// feeds names a function whose calls for the results of this one add up, through any number of
+	// stages, or else one that has yet to show that.
+	feeds string
 	// undecided counts the notes of lost versions that wait for the habit (outcome_lost.go).
 	undecided uint64
 	// fedBy has the names of the functions whose results its units have read, newest first.
@@ -92,7 +95,7 @@ func (s *stats) append(b []byte) []byte {
 		}
 		return b
 	})
-	hasTail := s.hasOnce || s.habit != habit{} || s.undecided != 0 || s.fedBy[0] != 0
+	hasTail := s.hasOnce || s.habit != habit{} || s.undecided != 0 || s.fedBy[0] != 0 || s.feeds != ""
 	if s.series == 0 && !hasTail {
 		return b
 	}
@@ -116,8 +119,8 @@ func (s *stats) append(b []byte) []byte {
 		}
 		return b
 	})
-	if s.remakes != "" {
-		b = fs.AppendBytes(b, s.remakes)
+	if s.remakes != "" || s.feeds != "" {
+		b = fs.AppendBytes(fs.AppendBytes(b, s.remakes), s.feeds)
 	}
 	return b
 }
@@ -155,7 +158,12 @@ func (s *stats) decode(d *fs.Decoder) {
 		s.fedBy[i] = pathHash(r.Uint())
 	}
 	join(d, &r)
-	s.remakes = d.String()
+	if len(d.B) > 0 {
+		s.remakes = d.String()
+	}
+	if len(d.B) > 0 {
+		s.feeds = d.String()
+	}
 }
 
 // noteAside puts a directory first among those with rejected files.

@@ -67,6 +67,7 @@ func (ev *txEvents) announce(w *subscriber, s *stats, inv *fs.Invocation, n *ino
 
 	a.Indexed = a.Whole && n.IsRegular() && w.hasRuleWith(fs.EventReady)
 	if w.hasParts() || n.IsDir() {
+		a.Indexed = true
 		a.Mates, err = ev.announceParts(w, s, inv.Event.Path, n)
 	}
 	return err
@@ -92,7 +93,8 @@ func (ev *txEvents) versionOf(n *inode) (fs.Announced, error) {
 	return a, nil
 }
 
-// maxAnnouncedParts bounds the entries of a unit's folders that an arrival looks at.
+// maxAnnouncedParts bounds the entries of a unit's folders that an arrival looks at. The other parts
+// are announced when they are about to be destroyed (outcome_lostparts.go).
 const maxAnnouncedParts = 32
 
 // announceParts returns fs.Announced.Mates for a head. matesOf reads it.
@@ -116,11 +118,15 @@ func (ev *txEvents) announceParts(w *subscriber, s *stats, at string, head *inod
 			return "", err
 		}
 		if a.Whole {
-			b = fs.AppendInt(fs.AppendUint(fs.AppendBytes(b, p.path), n.Ino), n.Size)
-			b = fs.AppendUint(fs.AppendUint(b, a.Content), a.Overwritten)
+			b = appendMate(b, p.path, n, &a)
 		}
 	}
 	return string(b), nil
+}
+
+func appendMate(b []byte, p string, n *inode, a *fs.Announced) []byte {
+	b = fs.AppendInt(fs.AppendUint(fs.AppendBytes(b, p), n.Ino), n.Size)
+	return fs.AppendUint(fs.AppendUint(b, a.Content), a.Overwritten)
 }
 
 // partsToAnnounce returns the parts to look at, and what is known of the others. Each file of a
@@ -177,17 +183,22 @@ func (ev *txEvents) unusedPart(w *subscriber, s *stats, p part) (*inode, error) 
 	if err != nil || n == nil || p.isMate {
 		return n, err
 	}
+	if isUnused, err := ev.isUnusedPart(w, s, n, p.path, folders); !isUnused {
+		return nil, err
+	}
+	return n, nil
+}
+
+// isUnusedPart is unusedPart for the file n, which has the folders on its path p.
+func (ev *txEvents) isUnusedPart(w *subscriber, s *stats, n *inode, p string, folders []*inode) (bool, error) {
 	if w.restricted {
-		if visible, err := ev.sees(w, p.path, folders); !visible || err != nil {
-			return nil, err
+		if visible, err := ev.sees(w, p, folders); !visible || err != nil {
+			return false, err
 		}
 	}
 
 	list, err := getOutcomes(ev.v, n.Ino)
-	if slices.ContainsFunc(list, func(o outcome) bool { return o.ledger == s.id.parts() && o.coversContent(n) }) {
-		return nil, err
-	}
-	return n, err
+	return err == nil && !list.hasRecordOf(s.id.parts(), n), err
 }
 
 // lostMates returns an arrival for each announced part of a head that no file has any more. A mate
@@ -694,7 +705,11 @@ func (t *txn) noteHabit(op *fs.Ack, inv *fs.Invocation) error {
 		return orElse(t.setHabit(w, s, habit{version, true}), t.passHabitOn(inv))
 	}
 
-	if mayFeed, err := t.mayFeedConsumer(w); mayFeed || err != nil {
+	fed, err := t.fedConsumer(w)
+	if fed == "" || s.feeds == "" {
+		s.feeds = fed
+	}
+	if fed != "" || err != nil {
 		return err
 	}
 	return t.setHabit(w, s, habit{version, false})
@@ -713,6 +728,9 @@ func (t *txn) passHabitOn(inv *fs.Invocation) error {
 		if s == nil || err != nil {
 			return err
 		}
+		if inv.AddedUp {
+			s.feeds = inv.Trigger
+		}
 		if inv.AddedUp && len(w.needs) > 0 && !w.needsFolder {
 			err = t.markPairUsed(w, s, &a)
 		}
@@ -723,9 +741,9 @@ func (t *txn) passHabitOn(inv *fs.Invocation) error {
 	return nil
 }
 
-// mayFeedConsumer reports whether the results of a call wake a function that is not known to be a
-// converter. The call then shows no habit, since passHabitOn may follow.
-func (t *txn) mayFeedConsumer(w *subscriber) (bool, error) {
+// fedConsumer returns a function that the results of a call wake and that is not known to be a
+// converter, or "". With one, the call shows no habit, since passHabitOn may follow.
+func (t *txn) fedConsumer(w *subscriber) (string, error) {
 	for i := range t.m.triggers.list {
 		next := &t.m.triggers.list[i]
 		isFed := func(e event) bool {
@@ -733,15 +751,15 @@ func (t *txn) mayFeedConsumer(w *subscriber) (bool, error) {
 			isWanted := folder != "" || next.wantsEachVersion(&fs.Event{Path: e.path})
 			return e.typ == fs.EventArrive && isWanted
 		}
-		if next.name == w.name || !slices.ContainsFunc(t.events.list, isFed) {
+		if next.name == w.name || next.version == fs.WatchVersion || !slices.ContainsFunc(t.events.list, isFed) {
 			continue
 		}
 
 		if s, err := t.queue.stat(next.name); err != nil || (s != nil && !s.isConverter(next)) {
-			return true, err
+			return next.name, err
 		}
 	}
-	return false, nil
+	return "", nil
 }
 
 // hasTakenItsFile reports whether the Tx has removed the file of an arrival, or moved it.

@@ -223,6 +223,39 @@ func TestWhichMatesAreLost(t *testing.T) {
 	}
 }
 
+func TestPartsThatTheArrivalHasNotListedAreLostToo(t *testing.T) {
+	writes := map[string]func(*clerk, string, string){
+		"in place": (*clerk).send, "by rename": (*clerk).replace,
+		"after a deletion": func(c *clerk, p, content string) { c.do(c.removeOp(p)); c.send(p, content) },
+	}
+	for head, rule := range unitRules {
+		for name, write := range writes {
+			for _, isLate := range []bool{false, true} {
+				t.Run(fmt.Sprint(rule.Globs[0], " ", name, " ", isLate), func(t *testing.T) {
+					c := newClerk(t, rule)
+					for i := range maxAnnouncedParts {
+						c.send(fmt.Sprint("/in/d/", i), "other")
+					}
+					c.send("/in/d/y", "withdrawn")
+					if !isLate {
+						c.send("/in/d/z", "monday")
+					}
+					c.send("/in/d/done", "x")
+					if isLate {
+						c.send("/in/d/z", "monday")
+					}
+
+					c.now += 3600e9
+					c.do(c.removeOp("/in/d/y"))
+					write(c, "/in/d/z", "tuesday")
+					c.wantCalls("/in/d" + head)
+					c.wantLost("monday")
+				})
+			}
+		}
+	}
+}
+
 func TestHowTheAlarmOfALostVersionEnds(t *testing.T) {
 	c := newClerk(t, readyBelowIn(0))
 	for _, name := range []string{"a", "b", "c"} {

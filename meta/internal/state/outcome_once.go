@@ -42,6 +42,18 @@ func (l outcomes) once(w *subscriber, id ledgerID, n *inode) *outcome {
 	return &l[at]
 }
 
+// beginning implements fs.Repetition.Beginning, whatever the rules are.
+func (l outcomes) beginning(id ledgerID, n *inode) fs.InvocationID {
+	for i := range l {
+		o := &l[i]
+		hasAddedUp := o.ledger == id && o.marks&(markAddsUp|markEmpty) == markAddsUp && o.verdict == verdictDone && !o.undone
+		if hasAddedUp && n.IsRegular() && n.DataVersion > o.covers && n.Overwritten == o.overwritten {
+			return o.call
+		}
+	}
+	return 0
+}
+
 // markAddsUp gives that mark to the entries of a ledger that may lack it wrongly, because a further
 // call has shown such effects. The first call of a program may only create its table, and release
 // 0.10.0 made no marks. A call that wrote nothing may have left the file for its next name.
@@ -154,8 +166,8 @@ func (q *txQueue) recordRepetition(inv *fs.Invocation, s *stats) error {
 	last := list.once(w, s.id, n)
 	if last == nil && err == nil {
 		var rep fs.Repetition
-		if rep, err = w.repetitionOfOther(q.v, s.id, inv, n, list); rep.Call != 0 {
-			last = &outcome{call: rep.Call, covers: inv.Event.Version, marks: markAddsUp}
+		if rep, err = w.repetition(q.v, s, inv, n, list); rep.Call != 0 {
+			last = &outcome{call: rep.Call, covers: inv.Event.Version, marks: markAddsUp, overwritten: n.Overwritten}
 		}
 	}
 	if err != nil || last == nil {
@@ -194,7 +206,7 @@ func mayBeRepetition(inv *fs.Invocation) bool {
 // RepetitionOf implements fs.Invocations.Repetition.
 func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID, addsUp bool) (rep fs.Repetition, err error) {
 	var s stats
-	if _, err := load(r, keyString(nil, tagStats, trigger), s.decode); err != nil || !(s.hasOnce || addsUp) {
+	if _, err := load(r, keyString(nil, tagStats, trigger), s.decode); err != nil || !(addsUp || s.mayHaveOnce()) {
 		return rep, wrapErr("repetition", trigger, err)
 	}
 	var inv fs.Invocation
@@ -215,7 +227,8 @@ func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID, addsUp bool) 
 	hasMates := slices.ContainsFunc(tr.On, func(m fs.Match) bool { return len(m.Needs) > 0 })
 	isHandled := slices.ContainsFunc(list, func(o outcome) bool { return o.ledger == s.id && o.isSuccessWith(n) })
 	isDerived := slices.ContainsFunc(inv.Descent, hasSource) || list.copyEntry(s.id, n.DataVersion) != nil
-	if err != nil || !(isHandled || hasMates || isDerived) {
+	beginning := list.beginning(s.id, n)
+	if err != nil || !(isHandled || hasMates || n.IsDir() || isDerived || beginning != 0 || list.isDoubtful(s.id, n)) {
 		return rep, wrapErr("repetition", trigger, err)
 	}
 
@@ -223,33 +236,34 @@ func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID, addsUp bool) 
 		list.markAddsUp(s.id)
 	}
 	w := subscriberOf(&tr)
-	rep, err = w.repetition(r, s.id, &inv, n, list)
+	rep, err = w.repetition(r, &s, &inv, n, list)
 	rep.Remakes = rep.Call != 0 && s.mayRemake(&w)
+	if addsUp && rep.Call == 0 && w.matches(fs.EventReady, inv.Event.Path) && !isSelfCaused(&inv) {
+		rep.Beginning = beginning
+	}
 	return rep, wrapErr("repetition", trigger, err)
 }
 
+// mayHaveOnce is false if no arrival at the function can be a repetition, because its calls have
+// shown that neither they nor later stages have effects that add up.
+func (s *stats) mayHaveOnce() bool { return s.hasOnce || s.feeds != "" || s.habit.version == "" }
+
 // repetition applies the rule to the arrival of n, which has the outcomes in list.
-func (w *subscriber) repetition(r kv.Reader, id ledgerID, inv *fs.Invocation, n *inode, list outcomes) (fs.Repetition, error) {
-	if rep, err := w.repetitionOfOther(r, id, inv, n, list); rep != (fs.Repetition{}) || err != nil {
-		return rep, err
+func (w *subscriber) repetition(r kv.Reader, s *stats, inv *fs.Invocation, n *inode, list outcomes) (fs.Repetition, error) {
+	if call, err := w.remade(r, s.id, inv, n); call != 0 || err != nil {
+		return fs.Repetition{Call: call}, err
 	}
 
 	a := arrivalOf(inv)
-	if w.isUnit(n, a.path) {
-		return w.repetitionOfUnit(r, id, &a, n, list)
-	}
-	if last := w.sparingRecord(list, id, n, &a); last != nil {
+	switch last := w.sparingRecord(list, s.id, n, &a); {
+	case list.isDoubtful(s.id, n) && (w.once || !w.followsNames(a.path)):
+		return fs.Repetition{Doubtful: true}, nil
+	case w.isUnit(n, a.path):
+		return w.repetitionOfUnit(r, s, &a, n, list)
+	case last != nil:
 		return fs.Repetition{Call: last.call}, nil
 	}
-	return fs.Repetition{}, nil
-}
-
-// repetitionOfOther is the part of repetition that rests on the call for another file.
-func (w *subscriber) repetitionOfOther(r kv.Reader, id ledgerID, inv *fs.Invocation, n *inode, list outcomes) (fs.Repetition, error) {
-	if call, err := w.remade(r, id, inv, n); call != 0 || err != nil {
-		return fs.Repetition{Call: call}, err
-	}
-	return w.repetitionOfCopy(r, id, inv.Event.Path, n, list)
+	return w.repetitionOfCopy(r, s, a.path, n, list)
 }
 
 // refuseRepetition applies the rule to a call that is about to commit, before its changes.
@@ -271,7 +285,7 @@ func (t *txn) refuseRepetition(ack *fs.Ack, inv *fs.Invocation) error {
 		return err
 	}
 
-	rep, err := w.repetition(t.v, s.id, inv, n, list)
+	rep, err := w.repetition(t.v, s, inv, n, list)
 	isRemake := rep.Call != 0 && s.mayRemake(w) && !ack.AddsUp && !ack.Again
 	if err == nil && rep != (fs.Repetition{}) && !isRemake {
 		return fs.Errorf("", fs.KindConflict, inv.Event.Path, "another call has handled the file since invocation %d began", inv.ID)
@@ -310,6 +324,9 @@ func (t *txn) recordOnce(ack *fs.Ack, inv *fs.Invocation, n *inode, o *outcome) 
 		if err := t.recordSources(s, inv); err != nil {
 			return err
 		}
+	}
+	if err := t.recordAtCopy(s, inv, o.marks&markAddsUp); err != nil {
+		return err
 	}
 	return t.recordParts(w, s, inv, o.marks&markAddsUp)
 }

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -109,6 +111,10 @@ func (c *clerk) work() {
 			c.calls = append(c.calls, "waits:"+rep.Used)
 		case rep.Original != 0:
 			c.calls = append(c.calls, "waits:copy")
+		case rep.Doubtful:
+			c.calls = append(c.calls, "waits:person")
+		case rep.Undecided != "":
+			c.calls = append(c.calls, "waits:"+rep.Undecided)
 		default:
 			var ops []fs.Op
 			if c.removes {
@@ -370,10 +376,7 @@ func TestUnitWhoseProgramHasOnlyCreatedItsTable(t *testing.T) {
 }
 
 func TestRenamedFolderUnitIsHandledOnce(t *testing.T) {
-	for head, rule := range map[string]fs.Match{
-		"":      {Events: readyEvents, Globs: []string{"/in/*/"}},
-		"/done": {Events: readyEvents, Globs: []string{"/in/*/done"}, Needs: []string{"."}},
-	} {
+	for head, rule := range unitRules {
 		t.Run(rule.Globs[0], func(t *testing.T) {
 			c := newClerk(t, rule)
 			c.send("/in/d/sub/data", "monday")
@@ -398,13 +401,15 @@ func TestWhichVersionsThatAnUndoRestoresRun(t *testing.T) {
 		undone    int
 		want      string
 	}{
-		"both were booked":     {versions: "monday! mistake!", undone: 1},
-		"the mistake waits":    {versions: "monday! mistake", undone: 1},
-		"two mistakes":         {versions: "monday! mistake! another!", undone: 2},
-		"it had no call":       {versions: "monday mistake!", undone: 1, want: "/in/a"},
-		"only those around it": {versions: "sunday! monday mistake!", undone: 1, want: "/in/a"},
-		"both were converted":  {converter: true, versions: "monday! mistake!", undone: 1, want: "/in/a"},
-		"after many others":    {versions: "a! b! c! d! e! monday! mistake!", undone: 1},
+		"both were booked":      {versions: "monday! mistake!", undone: 1},
+		"the mistake waits":     {versions: "monday! mistake", undone: 1},
+		"two mistakes":          {versions: "monday! mistake! another!", undone: 2},
+		"it had no call":        {versions: "monday mistake!", undone: 1, want: "/in/a"},
+		"only those around it":  {versions: "sunday! monday mistake!", undone: 1, want: "/in/a"},
+		"both were converted":   {converter: true, versions: "monday! mistake!", undone: 1, want: "/in/a"},
+		"its record is evicted": {versions: "monday! a! b! c! d! e!", undone: 5, want: "waits:person"},
+		"no call among many":    {versions: "a! b! c! sunday! monday mistake!", undone: 1, want: "/in/a"},
+		"after many others":     {versions: "a! b! c! d! e! monday! mistake!", undone: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newClerk(t, readyBelowIn(0))
@@ -431,6 +436,81 @@ func TestWhichVersionsThatAnUndoRestoresRun(t *testing.T) {
 			c.wantCalls("/in/a")
 		})
 	}
+}
+
+func TestWhichFilesHaveABookedBeginning(t *testing.T) {
+	extend := func(c *clerk) { c.extend("/in/a", "!") }
+	for name, test := range map[string]struct {
+		rule      fs.EventType
+		converter bool
+		first     string
+		change    func(*clerk)
+		want      bool
+	}{
+		"appended to":            {first: "monday", change: extend, want: true},
+		"appended to, and moved": {first: "monday", want: true, change: func(c *clerk) { extend(c); c.move("/in/a", "/in/b") }},
+		"restored, appended to":  {first: "monday", want: true, change: func(c *clerk) { c.restore("/in/a"); c.work(); extend(c) }},
+		"written again":          {first: "monday", change: func(c *clerk) { c.send("/in/a", "monday!") }},
+		"replaced":               {first: "monday", change: func(c *clerk) { c.replace("/in/a", "monday!") }},
+		"it was empty":           {change: extend},
+		"at a converter":         {first: "monday", converter: true, change: extend},
+		"without ready":          {first: "monday", rule: fs.EventArrive, change: extend},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newClerk(t, fs.Match{Events: cmp.Or(test.rule, readyEvents), Globs: []string{"/in/**"}})
+			c.addsUp = !test.converter
+			if test.first == "" {
+				c.do(&fs.Commit{Ino: c.place("/in/a", fs.ModeRegular), Close: true})
+			} else {
+				c.send("/in/a", test.first)
+			}
+			c.wantCalls("/in/a")
+
+			test.change(c)
+			list := c.waiting()
+			if rep, err := RepetitionOf(c.v, "f", list[len(list)-1].ID, true); err != nil || (rep.Beginning != 0) != test.want {
+				t.Errorf("%+v, %v", rep, err)
+			}
+		})
+	}
+}
+
+// unitRules has a rule for each kind of unit with a folder, by the end of its head's path.
+var unitRules = map[string]fs.Match{
+	"":      {Events: readyEvents, Globs: []string{"/in/*/"}},
+	"/done": {Events: readyEvents, Globs: []string{"/in/*/done"}, Needs: []string{"."}},
+}
+
+func TestLargeUnitThatReturnsWaitsForAPerson(t *testing.T) {
+	for head, rule := range unitRules {
+		t.Run(rule.Globs[0], func(t *testing.T) {
+			c := newClerk(t, rule)
+			for i := range maxParts {
+				c.send(fmt.Sprint("/in/d/", i), "monday")
+			}
+			c.send("/in/d/done", "x")
+			c.wantCalls("/in/d" + head)
+
+			c.restore("/in/d/done")
+			c.wantCalls("waits:person")
+		})
+	}
+}
+
+func TestFolderThatIsMovedFileByFileIsHandledOnce(t *testing.T) {
+	c := newClerk(t, unitRules[""])
+	c.send("/in/d/a", "monday")
+	c.send("/in/d/b", "monday")
+	c.wantCalls("/in/d")
+
+	c.place("/in/e", fs.ModeDir)
+	c.move("/in/d/a", "/in/e/a")
+	c.move("/in/d/b", "/in/e/b")
+	c.wantCalls("")
+
+	c.send("/in/f/c", "tuesday")
+	c.move("/in/e/a", "/in/f/a")
+	c.wantCalls("/in/f")
 }
 
 // While a function is renamed, its former name has no rules. A call that ends then has not moved

@@ -2,6 +2,7 @@ package state
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/internal/kv"
@@ -13,8 +14,11 @@ import (
 //
 //	all parts are used                           a repetition, which gets no call
 //	of a head and its mates, only some are used  a mixed pair, which waits for the others
-//	the first maxParts are used, and it moved    too large to tell, so it waits for a person
+//	the first maxParts are used, and it has      too large to tell, so it waits for a person
+//	moved, or returned from the trash
 //	anything else                                new, or a folder with a late file, which runs
+//
+// A unit may also move file by file, and so get a head without a record (repetitionOfParts).
 
 // maxParts bounds the entries of folders that are read for one unit.
 const maxParts = 1000
@@ -247,17 +251,106 @@ func isUsed(r kv.Reader, id ledgerID, ino fs.Ino, head pathHash) (bool, error) {
 	return false, nil
 }
 
+// noteReturnedPart marks the record of a head that arrives because of an undo.
+func (ev *txEvents) noteReturnedPart(w *subscriber, head *inode) error {
+	s, err := ev.queue.stat(w.name)
+	if err != nil || s == nil || !s.hasOnce || !slices.ContainsFunc(ev.tx.Ops, isUndo) {
+		return err
+	}
+
+	list, err := getOutcomes(ev.v, head.Ino)
+	if last := list.once(w, s.id, head); last != nil {
+		last.marks |= markReturned
+		ev.queue.putOutcomes(head.Ino, list)
+	}
+	return err
+}
+
+func isUndo(op fs.Op) bool {
+	_, is := op.(*fs.Undo)
+	return is
+}
+
+// repetitionOfPart is repetitionOfCopy for a part of a unit, or the call that has used the part
+// itself if its effects add up.
+func (w *subscriber) repetitionOfPart(r kv.Reader, s *stats, p part) (rep fs.Repetition, n *inode, isCopy bool, err error) {
+	if n, err = getInode(r, p.ino); err != nil {
+		return rep, nil, false, dangling(err, p.ino)
+	}
+	list, err := getOutcomes(r, p.ino)
+	if err != nil {
+		return rep, nil, false, err
+	}
+
+	if used := list.once(w, s.id.parts(), n); used != nil {
+		rep.Call, err = unlessUndone(r, used.call)
+		return rep, n, false, err
+	}
+	rep, err = w.repetitionOfCopy(r, s, p.path, n, list)
+	return rep, n, rep != fs.Repetition{}, err
+}
+
+// repetitionOfParts judges a unit by its parts alone. head is the verdict on a head that is a copy.
+// A new marker above used parts asks for another call, unless an S3 client has moved them: the
+// server makes an empty file anew, and so cannot tell its copy.
+func (w *subscriber) repetitionOfParts(r kv.Reader, s *stats, a *arrival, n *inode, head fs.Repetition) (fs.Repetition, error) {
+	parts, isAll, err := w.findParts(r, a.path, n.IsDir())
+	if err != nil {
+		return fs.Repetition{}, err
+	}
+
+	rep, hasCopy, hasNewEmpty := head, head != fs.Repetition{}, false
+	for _, p := range parts {
+		own, file, isCopy, err := w.repetitionOfPart(r, s, p)
+		switch {
+		case err != nil:
+			return fs.Repetition{}, err
+		case own != fs.Repetition{}:
+			hasCopy = hasCopy || isCopy
+			if rep == (fs.Repetition{}) || own.Call == 0 { // a reason to wait comes first
+				rep = own
+			}
+		case file.Size == 0:
+			hasNewEmpty = true
+		case p.isMate && head != fs.Repetition{}:
+			return fs.Repetition{Used: a.path}, nil
+		default:
+			return fs.Repetition{}, nil
+		}
+	}
+
+	switch {
+	case !hasCopy && (!n.IsDir() || hasNewEmpty):
+		return fs.Repetition{}, nil
+	case !isAll:
+		return fs.Repetition{Doubtful: true}, nil
+	}
+	return rep, nil
+}
+
 // repetitionOfUnit is repetition for the head of a unit.
-func (w *subscriber) repetitionOfUnit(r kv.Reader, id ledgerID, a *arrival, n *inode, list outcomes) (rep fs.Repetition, err error) {
+func (w *subscriber) repetitionOfUnit(r kv.Reader, s *stats, a *arrival, n *inode, list outcomes) (rep fs.Repetition, err error) {
+	id := s.id
 	last := list.once(w, id, n)
 	wasUndone := false
 	for i := range list {
 		wasUndone = wasUndone || (list[i].ledger == id && list[i].undone && list[i].coversContent(n))
 	}
-	switch {
-	case last == nil && (wasUndone || len(w.needs) == 0 || n.IsDir()):
+	if w.followsNames(a.path) || (a.isOwn && !a.isMoved) || (last == nil && wasUndone) {
 		return rep, nil
-	case w.followsNames(a.path) || (a.isOwn && !a.isMoved):
+	}
+	if list.count(id) == 0 {
+		head, err := w.repetitionOfCopy(r, s, a.path, n, list)
+		if err != nil {
+			return rep, err
+		}
+		if head != (fs.Repetition{}) || n.IsDir() || w.needsFolder {
+			if rep, err = w.repetitionOfParts(r, s, a, n, head); rep != (fs.Repetition{}) || err != nil {
+				return rep, err
+			}
+		}
+	}
+	if last == nil && (len(w.needs) == 0 || n.IsDir()) {
 		return rep, nil
 	}
 
@@ -276,6 +369,9 @@ func (w *subscriber) repetitionOfUnit(r kv.Reader, id ledgerID, a *arrival, n *i
 			break
 		}
 		used, err := isUsed(r, id, p.ino, name)
+		if !used && err == nil {
+			_, _, used, err = w.repetitionOfPart(r, s, p)
+		}
 		switch {
 		case err != nil:
 			return fs.Repetition{}, err
@@ -293,8 +389,8 @@ func (w *subscriber) repetitionOfUnit(r kv.Reader, id ledgerID, a *arrival, n *i
 		return rep, nil
 	case isAll || last.call > a.id: // a call since this arrival has had all that it brought
 		return fs.Repetition{Call: last.call}, nil
-	case a.isMoved:
-		return rep, nil
+	case a.isMoved || last.marks&markReturned != 0 || len(w.needs) == 0 && !n.IsDir(): // no part wakes a marker
+		return fs.Repetition{Doubtful: true}, nil
 	}
 	return fs.Repetition{}, nil
 }

@@ -157,6 +157,35 @@ func (l outcomes) withEarlier(o outcome) outcomes {
 	return append(l, o)
 }
 
+// doubtLink tells the entry of noteDoubt from those of sources. No function has a slash in its name.
+var doubtLink = hashOf(0, "/")
+
+// noteDoubt is for a file that has got the version old back, for which list has no record. That
+// record may have been evicted, unless one of an earlier version is left.
+func (u *txUndo) noteDoubt(s *stats, list outcomes, n, old *inode) error {
+	isEarlier := func(o outcome) bool { return o.ledger == s.id.earlier() && o.covers < old.DataVersion }
+	if list.count(s.id.earlier()) < maxEarlier || slices.ContainsFunc(list, isEarlier) {
+		return nil
+	}
+	return u.queue.putBeside(n, outcome{
+		ledger: s.id.sources(), link: doubtLink, verdict: verdictOpen, covers: n.DataVersion, marks: markReturned,
+	})
+}
+
+// isDoubtful reports whether noteDoubt is about the present content of n, and nobody has decided
+// since.
+func (l outcomes) isDoubtful(id ledgerID, n *inode) bool {
+	isDoubt := func(o outcome) bool {
+		return o.ledger == id.sources() && o.link == doubtLink && o.covers == n.DataVersion
+	}
+	return slices.ContainsFunc(l, isDoubt) && !l.hasRecordOf(id, n)
+}
+
+// hasRecordOf reports whether an arrival of the present content of n has ended, under any name.
+func (l outcomes) hasRecordOf(id ledgerID, n *inode) bool {
+	return slices.ContainsFunc(l, func(o outcome) bool { return o.ledger == id && o.coversContent(n) })
+}
+
 // restoreSuccesses gives a file whose overwriting is undone the records of the restored version
 // old, for the functions that handle it once, as a head or as another part of a unit.
 func (u *txUndo) restoreSuccesses(n, old *inode) error {
@@ -178,12 +207,13 @@ func (u *txUndo) restoreSuccesses(n, old *inode) error {
 			continue
 		}
 
+		isKnown := false
 		for _, o := range list {
 			if o.ledger.main() != s.id || !o.isOnce(w, old) || o.covers > old.Version {
 				continue
 			}
 
-			o.covers = n.DataVersion
+			o.covers, o.overwritten, isKnown = n.DataVersion, n.Overwritten, true
 			if o.ledger == s.id.parts() || o.marks&markPart != 0 {
 				o.ledger, o.marks = s.id.parts(), o.marks&^markPart
 				err = u.queue.putBeside(n, o)
@@ -191,6 +221,11 @@ func (u *txUndo) restoreSuccesses(n, old *inode) error {
 				err = u.queue.amend(w.name, n, "/", func(to *outcome) { *to = o })
 			}
 			if err != nil {
+				return err
+			}
+		}
+		if !isKnown {
+			if err := u.noteDoubt(s, list, n, old); err != nil {
 				return err
 			}
 		}
@@ -226,7 +261,7 @@ func (t *txn) inheritSuccesses(op *fs.Clone, src, dst *inode) error {
 				continue
 			}
 
-			o.covers = dst.DataVersion
+			o.covers, o.overwritten = dst.DataVersion, dst.Overwritten
 			if o.ledger == s.id {
 				err = t.queue.amend(w.name, dst, "/", func(to *outcome) { *to = o })
 			} else {

@@ -69,11 +69,20 @@ func sourceEntry(r kv.Reader, id ledgerID, a *fs.Ancestor) (*outcome, error) {
 		return nil, err
 	}
 
-	h, err := RecordOfCall(r, list[at].call)
-	if fs.KindOf(err) == fs.KindNotFound || (err == nil && h.UndoneBy == 0) {
-		return &list[at], nil
+	if call, err := unlessUndone(r, list[at].call); call == 0 {
+		return nil, err
 	}
-	return nil, err
+	return &list[at], nil
+}
+
+// unlessUndone returns a call, or 0 if it has been undone. An undo marks only the records of the
+// call's own file.
+func unlessUndone(r kv.Reader, call fs.InvocationID) (fs.InvocationID, error) {
+	h, err := RecordOfCall(r, call)
+	if fs.KindOf(err) == fs.KindNotFound || (err == nil && h.UndoneBy == 0) {
+		return call, nil
+	}
+	return 0, err
 }
 
 // recordSources is for a call whose effects add up.

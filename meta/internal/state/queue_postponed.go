@@ -70,6 +70,19 @@ func (t *txn) noteLostName(dir *inode, name string, n, successor *inode) error {
 	if err := t.noteDestroyed(n, successor != nil); err != nil {
 		return err
 	}
+	formerPath := func() (string, error) {
+		folder, err := t.path(dir)
+		return below(folder, name), err
+	}
+	if n.Nlink == 0 && n.IsRegular() {
+		limit := maxDeletedParts
+		if successor != nil {
+			limit = maxOverwrittenParts
+		}
+		if err := t.announceDestroyed(n, limit, formerPath); err != nil {
+			return err
+		}
+	}
 
 	mayHaveFollowers := slices.ContainsFunc(t.m.triggers.list, func(w subscriber) bool { return w.batches })
 	if !mayHaveFollowers || n.Nlink > 0 || !n.IsRegular() || t.replay {
@@ -80,7 +93,7 @@ func (t *txn) noteLostName(dir *inode, name string, n, successor *inode) error {
 	if err != nil || len(ids) == 0 || !t.revised() {
 		return err
 	}
-	folder, err := t.path(dir)
+	former, err := formerPath()
 	if err != nil {
 		return err
 	}
@@ -90,7 +103,7 @@ func (t *txn) noteLostName(dir *inode, name string, n, successor *inode) error {
 		if err != nil && fs.KindOf(err) != fs.KindNotFound {
 			return err
 		}
-		if inv.Follows == n.Ino && inv.Event.Path == below(folder, name) {
+		if inv.Follows == n.Ino && inv.Event.Path == former {
 			t.queue.passOn(&inv, successor)
 		}
 	}

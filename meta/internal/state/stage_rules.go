@@ -99,7 +99,35 @@ func (s *stageSearch) applyRules(reader fs.InvocationID) error {
 	if err := orElse(s.inTurn(s.searchFeeds), s.searchInner()); err != nil {
 		return err
 	}
-	return s.inTurn(s.searchParts, s.searchFeeds)
+	return s.inTurn(s.searchParts, s.searchFeeds, s.searchEarlierResults)
+}
+
+// searchEarlierResults applies rule 5.
+func (s *stageSearch) searchEarlierResults() error {
+	isEarlier := func(a fs.Ancestor) bool { return a.Trigger == s.reader.Trigger && a.Path == s.parts[0] }
+	visit := func(e *Open) bool {
+		isOfFile := s.index.triggers.named(e.Trigger).ancestorOf(&e.Invocation).Reach == fs.ReachFile
+		return e.State != fs.FileWaiting || !isOfFile || !slices.ContainsFunc(e.Descent, isEarlier) || s.offer(e, true)
+	}
+
+	for i := 0; i < len(s.index.triggers.list) && s.folder == ""; i++ {
+		next := &s.index.triggers.list[i]
+		if next.name == s.reader.Trigger || next.version == fs.WatchVersion {
+			continue
+		}
+		var counters stats
+		if _, err := load(s.r, keyString(nil, tagStats, next.name), counters.decode); err != nil {
+			return err
+		}
+		if !counters.mayHaveOnce() {
+			continue
+		}
+
+		if more, err := s.index.search(s.r, next.name, s.parts[0], false, visit); !more || err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // walkedEntries is how many entries of a folder one turn visits.

@@ -94,7 +94,7 @@ func (ev *txEvents) arriveLike(w *subscriber, p string, like *fs.Event, settlesF
 	}
 	ev.heads[head] = true
 	e.like, e.settlesFrom = like, settlesFrom
-	return ev.enqueue(w, e)
+	return orElse(ev.noteReturnedPart(w, n), ev.enqueue(w, e))
 }
 
 // find returns the inode at a path, or nil, and the folders on that path.

@@ -28,6 +28,7 @@ import (
 //	its content is handled once   dropped                           dropped
 //	a part of its pair is used    -                                 waits
 //	it is a handled file's copy   waits                             waits
+//	it may have been handled      waits                             waits
 //	its call has met an obstacle  waits                             waits
 //
 // A further step has the first and the last of these rules, and that of steps.go. If an arrival
@@ -52,7 +53,7 @@ const (
 	ParkEvent    // until something in Verdict.Reads changes
 	HoldEvent    // as a dead letter; see dispatch/unfinished.go
 	FailEvent    // it uses up an attempt
-	RetryEvent   // it could not be judged
+	RetryEvent   // it cannot be judged yet
 	RefuseEvent  // as a dead letter, until a person retries it
 	RestartEvent // it is replaced by an event for the first step
 )
@@ -79,12 +80,14 @@ type Verdict struct {
 	// HalfWritten says that a part of its unit is unfinished, and holds up nothing.
 	HalfWritten bool
 
-	Ready   bool // its rule has `ready`
-	IsUnit  bool // it is the first step for a unit
-	hidden  bool // the function's owner cannot look at its path
-	deleted bool // it is a postponed arrival, whose file has been deleted since
-	File    gate.File
-	Reads   []fs.Pre // what the verdict depends on
+	Ready    bool // its rule has `ready`
+	IsUnit   bool // it is the first step for a unit
+	hasMates bool // that unit is a file with its mates
+	hidden   bool // the function's owner cannot look at its path
+	deleted  bool // it is a postponed arrival, whose file has been deleted since
+	File     gate.File
+	Reads    []fs.Pre  // what the verdict depends on
+	ReadIn   fs.Tenure // of the first of those
 }
 
 func (v *Verdict) set(a action, reason string) {
@@ -161,6 +164,7 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 		}
 	}
 	v.IsUnit = isUnit && (len(spec.Needs) > 0 || e.IsFolderArrival())
+	v.hasMates = v.IsUnit && slices.ContainsFunc(spec.Needs, func(need string) bool { return need != "." })
 	if v.IsUnit {
 		if err := j.judgeUnit(ctx, t, spec, v); err != nil || v.Action != RunEvent {
 			return err
@@ -195,6 +199,12 @@ func (j *Judge) judgeHandled(ctx context.Context, v *Verdict) error {
 		v.Action = ParkEvent
 		v.Wait = wait.Reason{Cause: wait.CopiedFile, Path: v.Inv.Event.Path}
 		v.Reads = append(v.Reads, fs.Pre{Ino: rep.Original})
+	case rep.Doubtful:
+		v.Action = ParkEvent
+		v.Wait = wait.Reason{Cause: wait.DoubtfulFile, Path: v.Inv.Event.Path}
+	case rep.Undecided != "":
+		v.Action = RetryEvent
+		v.Wait = wait.Reason{Cause: wait.Stage, Function: rep.Undecided, Path: v.Inv.Event.Path}
 	}
 	return nil
 }
@@ -241,7 +251,7 @@ func (v *Verdict) Look(ctx context.Context, m fs.Meta, owner fs.Cred) (err error
 		if v.hidden {
 			v.File, err = gate.File{Attr: fs.Attr{Ino: e.Ino, Mode: e.Mode}}, nil
 		}
-		v.Reads = view.Tx().Pre
+		v.readFrom(view.Tx())
 		return err
 	}
 	if v.Ready {
@@ -251,7 +261,7 @@ func (v *Verdict) Look(ctx context.Context, m fs.Meta, owner fs.Cred) (err error
 	if !v.Ready || v.hidden {
 		v.File, err = view.Follow(ctx, e.Path, e.Ino)
 	}
-	v.Reads = view.Tx().Pre
+	v.readFrom(view.Tx())
 	return err
 }
 
@@ -347,7 +357,7 @@ func (j *Judge) judgeObstacle(ctx context.Context, v *Verdict) error {
 
 // judgeStages applies the rules of fs/stage.go. result is that of fs.StageQuery.
 func (j *Judge) judgeStages(ctx context.Context, v *Verdict, result fs.Ino) (err error) {
-	if len(v.Upstream) == 0 {
+	if len(v.Upstream) == 0 && !v.hasMates {
 		return nil
 	}
 
@@ -359,6 +369,8 @@ func (j *Judge) judgeStages(ctx context.Context, v *Verdict, result fs.Ino) (err
 	}
 	return err
 }
+
+func (v *Verdict) readFrom(tx *fs.Tx) { v.Reads, v.ReadIn = tx.Pre, tx.ReadIn }
 
 func (v *Verdict) dependOn(reads []fs.Pre) {
 	for _, read := range reads {
@@ -378,7 +390,7 @@ func isReleased(inv *fs.Invocation, f *gate.File) bool {
 // owner may not change the file, it is released for this function alone.
 func (j *Judge) unmark(ctx context.Context, t *fs.Trigger, v *Verdict) error {
 	tx := &fs.Tx{
-		Time: j.Clock(), Cred: t.Owner, Check: true, Pre: v.Reads,
+		Time: j.Clock(), Cred: t.Owner, Check: true, Pre: v.Reads, ReadIn: v.ReadIn,
 		Ops: []fs.Op{&fs.SetXattr{Ino: v.File.Ino, Name: fs.UnfinishedXattr, Flags: fs.XattrRemove}},
 	}
 	res, err := j.Meta.Propose(ctx, tx, fs.Accepted)

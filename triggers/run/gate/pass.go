@@ -10,6 +10,9 @@ type Pass struct {
 	Waited bool
 	// Judged is the state of the files and their mates on which the admission rests.
 	Judged []fs.Pre
+	// ReadIn is the tenure in which that was read, or 0. Another one may have the same versions for
+	// other contents.
+	ReadIn fs.Tenure
 	// HalfWritten has the events for fs.Ack.HalfWritten.
 	HalfWritten []fs.InvocationID
 	// Stages is what the call asks before it reads a file, without Readers and Result.
@@ -18,16 +21,19 @@ type Pass struct {
 	HasUnit bool
 }
 
-// Covers reports whether a call with these reads has seen what was judged. A file that the call has
+// Covers reports whether a call with this Tx has seen what was judged. A file that the call has
 // not touched may change freely. p may be nil.
-func (p *Pass) Covers(reads []fs.Pre) bool {
+func (p *Pass) Covers(tx *fs.Tx) bool {
 	if p == nil || len(p.Judged) == 0 {
 		return true
 	}
+	if p.ReadIn != 0 && tx.ReadIn != 0 && p.ReadIn != tx.ReadIn {
+		return false
+	}
 
 	subject := func(x fs.Pre) fs.Pre { return fs.Pre{Kind: x.Kind, Ino: x.Ino, Name: x.Name} }
-	seen := make(map[fs.Pre]fs.Pre, len(reads))
-	for _, read := range reads {
+	seen := make(map[fs.Pre]fs.Pre, len(tx.Pre))
+	for _, read := range tx.Pre {
 		seen[subject(read)] = read
 	}
 
@@ -44,7 +50,7 @@ func (p *Pass) Append(b []byte) []byte {
 	b = fs.AppendRecord(b, func(b []byte) []byte {
 		b = fs.AppendBool(b, p.Ready)
 		b = fs.AppendBool(b, p.Waited)
-		b = (&fs.Tx{Pre: p.Judged}).Append(b)
+		b = (&fs.Tx{Pre: p.Judged, ReadIn: p.ReadIn}).Append(b)
 		for _, id := range p.HalfWritten {
 			b = fs.AppendUint(b, id)
 		}
@@ -61,7 +67,7 @@ func (p *Pass) Decode(d *fs.Decoder) {
 
 	var tx fs.Tx
 	tx.Decode(&r)
-	p.Judged, p.HalfWritten = tx.Pre, nil
+	p.Judged, p.ReadIn, p.HalfWritten = tx.Pre, tx.ReadIn, nil
 	for len(r.B) > 0 && r.Err == nil {
 		p.HalfWritten = append(p.HalfWritten, fs.InvocationID(r.Uint()))
 	}

@@ -392,7 +392,7 @@ func waitingOutcome(f *admin.Function, inv *admin.Invocation) outcome {
 		out.Reason += fmt.Sprintf(", postponed until %s: %s", time.Unix(0, inv.RetryAt).Format(time.DateTime), inv.Postponed)
 	case inv.Reason != "":
 		out.Reason += ": " + inv.Reason
-		if inv.Wait.Cause == wait.UsedFile || inv.Wait.Cause == wait.CopiedFile {
+		if inv.Wait.Cause.OfRepetition() {
 			out.Reason += "\nto run the files as they are: " + runNow(f.Name, inv.Event.Path)
 		}
 		if inv.Attempt > 0 {

@@ -170,9 +170,9 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
 			"send that file, or take the pair as it is with `function run --now`; for all that wait, run",
 			"function", "waiting", f.Name)
-	case w.Cause == wait.CopiedFile:
+	case w.Cause.OfRepetition():
 		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
-			"handle the copy too with `function run --now`, or drop the event; for all that wait, run",
+			"handle the file all the same with `function run --now`, or drop the event; for all that wait, run",
 			"function", "waiting", f.Name)
 	case w.Cause.OfFile():
 		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
