@@ -87,20 +87,22 @@ func (m *Mount) expectRelease(fh uint64) (handled func()) {
 	return func() { m.order.leave(o) }
 }
 
-// awaitTurn waits until the files that were closed before a handle have arrived.
-func (m *Mount) awaitTurn(o *handle) {
+// takeTurn returns the releases of the files that must arrive before that of a handle. It must
+// precede all that can store data, such as an unlock.
+func (m *Mount) takeTurn(o *handle) (earlier []pendingRelease) {
 	if !o.writes() {
-		return
+		return nil
 	}
 
-	earlier := m.order.before(o)
+	earlier = m.order.before(o)
 
-	// Nothing waits for a release that may have to store data, from a mapping or another handle. A
-	// slow disk would otherwise hold up all renames, and use up the kernel's background requests.
-	if o.file.HasBufferedWrites() || m.handles.beingWritten(o.ino()) {
+	// Nothing waits for a release that may have to store data: from a mapping or another handle, or
+	// when it unlocks other files. A slow disk would otherwise hold up all renames, and use up the
+	// kernel's background requests.
+	if o.file.HasBufferedWrites() || m.handles.beingWritten(o.ino()) || o.locksOthers.Load() {
 		m.order.leave(o)
 	}
-	_ = m.awaitReleases(m.ctx, earlier) // fails only if the mount has given up
+	return earlier
 }
 
 func (m *Mount) awaitReleases(ctx context.Context, releases []pendingRelease) error {

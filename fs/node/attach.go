@@ -118,6 +118,9 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (a *Attache
 		return a, err
 	}
 	session, err := a.front.OpenSession(ctx, func() (fs.Meta, error) {
+		if cfg.Dir != "" {
+			defer time.AfterFunc(admissionNotice, func() { log.Warn(awaitsAdmission) }).Stop()
+		}
 		return client.OpenReconnecting(ctx, service, name, log.With("part", "metadata"))
 	})
 	if err != nil {
@@ -238,3 +241,10 @@ func (a *Attached) Close(ctx context.Context) error {
 	defer a.front.CloseKeeper()
 	return errors.Join(a.front.Close(ctx), a.group.Close(ctx))
 }
+
+// A mount logs awaitsAdmission if the opening of its session takes longer than admissionNotice.
+const (
+	admissionNotice = 3 * time.Second
+	awaitsAdmission = "waiting to be admitted: a node's own mount must first store the writes that it has " +
+		"buffered, which needs its disks and a leader; if that lasts, run `wakefs status` on that node"
+)
