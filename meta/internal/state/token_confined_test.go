@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -353,7 +354,6 @@ func TestTokenFolderCrossesQuotas(t *testing.T) {
 	w.file(folder, "g")
 
 	move := &fs.Rename{Parent: from, Name: "lab", NewParent: to, NewName: "lab"}
-	w.fails(fs.KindCrossDevice, move)
 	w.do(&fs.PutMember{Member: fs.Member{ID: "01234567", Epoch: 1, Folder: folder}})
 	w.fails(fs.KindQuota, move)
 	w.do(&fs.SetQuota{Dir: to, MaxFiles: 4})
@@ -404,4 +404,22 @@ func TestConfinedOnlyAppendsToAppendOnlyFile(t *testing.T) {
 	if a := w.attr(f); a.Size != 2 || a.Mtime == 1<<60 {
 		t.Errorf("the file has %d bytes, and the mtime %d", a.Size, a.Mtime)
 	}
+}
+
+func TestMountMovesAFolderBetweenQuotasWholeOrNotAtAll(t *testing.T) {
+	w := newUpgradedWorld(t)
+	from, to := w.mkdir(fs.RootIno, "from"), w.mkdir(fs.RootIno, "to")
+	w.do(&fs.SetQuota{Dir: to, MaxFiles: 2 * fs.MaxCarried})
+	large := w.mkdir(from, "a")
+	w.file(w.mkdir(to, "b"), "f")
+	for i := range fs.MaxCarried - 1 {
+		w.file(large, fmt.Sprint(i))
+	}
+
+	w.do(&fs.Rename{Parent: from, Name: "a", NewParent: to, NewName: "b", Exchange: true})
+	w.check() // it counts the usage
+
+	w.file(large, "one")
+	w.file(large, "too many")
+	w.fails(fs.KindTooBig, &fs.Rename{Parent: to, Name: "b", NewParent: from, NewName: "b"})
 }

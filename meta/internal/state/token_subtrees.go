@@ -97,32 +97,35 @@ func (t *txn) markLinksBelow(top *inode) (err error) {
 	return nil
 }
 
-// carryFolder lets a directory move to other quotas with its entries, and reports whether it does.
-// Only a mount is refused, because mv then copies the directory. A token is not valid for a copy,
-// so the folder of a token always moves.
-func (t *txn) carryFolder(top *inode) (bool, error) {
-	hasToken, err := exists(t.v, keyTokenFolder(top.Ino))
+// carryFolders lets directories move to other quotas with their entries.
+//
+// A mount must not get KindCrossDevice for that. GNU mv would then rename the files one by one, and
+// split a folder that does not fit.
+func (t *txn) carryFolders(tops ...*inode) error {
+	err := t.markCarried(tops)
 	_, isUndo := t.tx.Ops[0].(*fs.Undo)
-	ofMount := !t.tx.Check || t.tx.Within != 0 // its kernel has checked it, or its token confines it
-	carries := hasToken || isUndo || !ofMount
-	if err != nil || !carries || !t.revised() {
-		return false, err
+	ofMount := !isUndo && (!t.tx.Check || t.tx.Within != 0) // its kernel has checked it, or its token confines it
+	if ofMount && err == errLargeTree {
+		return fs.Errorf("", fs.KindTooBig, tops[0].Name, "at most %d files and folders can move to another "+
+			"quota at once; move parts of the folder, or copy it with cp -a, which shares the data", fs.MaxCarried)
 	}
+	return err
+}
 
-	carried := 0
-	for level := []*inode{top}; len(level) > 0; {
+func (t *txn) markCarried(level []*inode) (err error) {
+	for carried := 0; len(level) > 0; {
 		for _, n := range level {
 			carried += int(n.Entries)
 			n.carried = true
 		}
 		if carried > fs.MaxCarried {
-			return true, errLargeTree
+			return errLargeTree
 		}
 		if level, err = t.nextLevel(level); err != nil {
-			return true, err
+			return err
 		}
 	}
-	return true, nil
+	return nil
 }
 
 // nextLevel returns the entries of some inodes, or only those of some types.

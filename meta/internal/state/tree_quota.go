@@ -140,8 +140,8 @@ func quotasAbove(dirs []fs.Ino, get func(fs.Ino) (*inode, error)) (all []fs.Ino,
 	return all, nil
 }
 
-// mayCrossQuotas refuses to move a directory with entries to where other quotas apply, since its
-// usage is unknown. mv then copies it, which shares the data.
+// mayCrossQuotas is for each rename. A directory does not know its usage, so its entries are charged
+// one by one if it moves to where other quotas apply.
 func (t *txn) mayCrossQuotas(m *move, exchange bool) error {
 	receivesEntries := exchange && m.old.Entries != 0
 	movesEntries := m.n.Entries != 0 || receivesEntries
@@ -157,12 +157,13 @@ func (t *txn) mayCrossQuotas(m *move, exchange bool) error {
 		return err
 	}
 
-	if !receivesEntries {
-		if carried, err := t.carryFolder(m.n); err != nil || carried {
-			return err
-		}
+	switch {
+	case !t.revised():
+		return fs.KindCrossDevice
+	case receivesEntries:
+		return t.carryFolders(m.n, m.old)
 	}
-	return fs.Errorf("", fs.KindCrossDevice, m.name, "the folder would move to another quota; copy it instead")
+	return t.carryFolders(m.n)
 }
 
 // charge is what a Tx adds to a quota.
