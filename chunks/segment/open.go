@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -12,6 +13,10 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/disk/pebblefs"
 )
+
+// Lock keeps other processes from opening a disk, without reading it. It returns KindWouldBlock if
+// one has.
+func Lock(fsys disk.FS) (io.Closer, error) { return fsys.Lock(lockFile) }
 
 // Open opens the store in a data directory, and formats the directory if it is empty. It replays
 // the records that the index had not flushed, truncates torn writes that were never acknowledged,

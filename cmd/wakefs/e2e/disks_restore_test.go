@@ -51,6 +51,28 @@ func TestRestoreAfterOlderMetadata(t *testing.T) {
 	}
 }
 
+func TestRestoreFromDisksInUseChangesNothing(t *testing.T) {
+	n, _ := diskNode(t)
+	n.start()
+	n.stop() // it leaves a copy of the metadata
+	n.start()
+	n.write("late", block("late"))
+
+	data := n.dir + "/new"
+	restore := append([]string{"restore", "--data", data}, n.flags...)
+	if _, stderr, code := runWakefs(t, restore...); code == exitOK || !strings.Contains(stderr, "a node is using the disk") {
+		t.Fatalf("exit %d: %s", code, stderr)
+	}
+	n.stop()
+	if _, stderr, code := runWakefs(t, restore...); code != exitOK {
+		t.Fatalf("the repeated restore exits with %d: %s", code, stderr)
+	}
+
+	n.data = data
+	n.start()
+	n.expect("late", block("late"))
+}
+
 // TestRestoreOntoUnknownDisks gives a backup with disks that it does not know: those of another
 // file system, and one that was added later.
 func TestRestoreOntoUnknownDisks(t *testing.T) {

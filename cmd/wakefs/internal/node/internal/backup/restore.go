@@ -14,7 +14,6 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/wakefs/wakefs/chunks/segment"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/fencing"
 	"github.com/wakefs/wakefs/fs"
@@ -40,6 +39,12 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 		return fmt.Errorf("%s already has metadata: to replace it with a copy, move it away first (mv %s %s.old)", data,
 			datadir.MetaDir(data), datadir.MetaDir(data))
 	}
+	unlock, err := lockDisks(slots)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+
 	const fresh = "meta.new" // renamed once the disks are verified
 	if err := disk.RemoveAll(dir, fresh); err != nil {
 		return err
@@ -334,19 +339,14 @@ func writtenLater(dir string, slots []datadir.Slot) (w written, err error) {
 			continue
 		}
 		if err := w.count(known, &slots[i]); err != nil {
-			return w, fmt.Errorf("disk %s: %w", slots[i].Path, err)
+			return w, err
 		}
 	}
 	return w, nil
 }
 
 func (w *written) count(known map[fs.StripeID]bool, s *datadir.Slot) error {
-	d, err := disk.OpenDir(s.Path)
-	if err != nil {
-		return err
-	}
-	defer d.Close() // the store has synced what it wrote
-	store, err := segment.Open(d, segment.Options{})
+	store, closeStore, err := openLocked(s.Path)
 	if err != nil {
 		return err
 	}
@@ -354,7 +354,7 @@ func (w *written) count(known map[fs.StripeID]bool, s *datadir.Slot) error {
 	for {
 		page, err := store.List(context.Background(), after, 4096)
 		if err != nil || len(page) == 0 {
-			return errors.Join(err, store.Close())
+			return errors.Join(err, closeStore())
 		}
 		after = page[len(page)-1].Addr
 		for i := range page {

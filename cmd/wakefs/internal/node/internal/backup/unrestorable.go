@@ -10,7 +10,6 @@ import (
 	"github.com/wakefs/wakefs/chunks/segment"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta"
 )
 
@@ -29,16 +28,11 @@ func listUnrestorable(dir string, servers []fs.ServerInfo, givenUp []string, slo
 		if i < 0 {
 			continue
 		}
-		d, failed := disk.OpenDir(slots[i].Path)
+		store, closeStore, failed := openLocked(slots[i].Path)
 		if failed != nil {
 			return failed
 		}
-		defer func() { err = errors.Join(err, d.Close()) }()
-		store, failed := segment.Open(d, segment.Options{})
-		if failed != nil {
-			return fmt.Errorf("disk %s: %w", slots[i].Path, failed)
-		}
-		defer func() { err = errors.Join(err, store.Close()) }()
+		defer func() { err = errors.Join(err, closeStore()) }()
 		here[s.ID] = store
 	}
 	gone := func(s fs.Stripe, pg fs.PG) bool {
