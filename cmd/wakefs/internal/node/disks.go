@@ -37,6 +37,11 @@ func (n *Node) openData(context.Context) error {
 		return err
 	}
 	n.group.OnClose("the data directory", func(context.Context) error { return lock.Close() })
+
+	if err := datadir.UserVolumes().Record(n.cfg.Data); err != nil { // a container may have no place for it
+		n.log.Info("cannot record the volume of the data directory; a start without that volume would create "+
+			"an empty file system, unless /etc/fstab lists it", "err", err)
+	}
 	return nil
 }
 
@@ -57,6 +62,9 @@ func (n *Node) findDisks() (err error) {
 		return err
 	}
 	if err := datadir.CheckMounted(append([]string{n.cfg.Data}, n.cfg.Disk...)...); err != nil {
+		return err
+	}
+	if err := datadir.UserVolumes().Check(n.cfg.Data); err != nil {
 		return err
 	}
 	if n.cfg.Join != "" {

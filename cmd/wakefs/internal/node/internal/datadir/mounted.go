@@ -33,18 +33,23 @@ func checkMounted(fstab string, paths []string) error {
 		// Not resolved: that would touch every volume, and one on the network may hang.
 		volume := filepath.Clean(unescapeFstab.Replace(field[1]))
 		for _, path := range paths {
-			isOn := glob.Within(Abs(path), volume) || glob.Within(Resolve(path), volume)
-			if volume == "/" || !isOn {
-				continue
-			}
-			mounted, err := mountinfo.Mounted(volume)
-			if !mounted && (err == nil || errors.Is(err, iofs.ErrNotExist)) {
+			if isOnMissing(path, volume) {
 				return fmt.Errorf("%s is on %s, which /etc/fstab lists but which is not mounted; nothing was changed: "+
 					"mount it, or remove its line if it is no longer used", path, volume)
 			}
 		}
 	}
 	return nil
+}
+
+// isOnMissing reports whether a path is at or below a mount point at which nothing is mounted.
+func isOnMissing(path, volume string) bool {
+	isOn := glob.Within(Abs(path), volume) || glob.Within(Resolve(path), volume)
+	if volume == "/" || !isOn {
+		return false
+	}
+	mounted, err := mountinfo.Mounted(volume)
+	return !mounted && (err == nil || errors.Is(err, iofs.ErrNotExist))
 }
 
 var unescapeFstab = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
