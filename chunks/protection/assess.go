@@ -85,9 +85,26 @@ func (r *Report) SeparateOffsite(available bool) {
 // Read m before the census: shards are marked missing before a group gets a new member. Rows of
 // groups that are newer than m are ignored.
 func Assess(m *fs.ClusterMap, census []fs.CensusRow, without ...fs.ServerID) Report {
+	return assess(m, NewLayout(m), census, without)
+}
+
+// SurvivesOn returns Report.Survives for hardware on which some disks fail together. It is zero if
+// the data needs the disks in without. The target and the placement count each disk all the same,
+// because its parity still repairs corruption.
+func SurvivesOn(devices Devices, m *fs.ClusterMap, census []fs.CensusRow, without ...fs.ServerID) fs.Tolerance {
+	layout := NewLayout(m)
+	layout.devices = devices
+	report := assess(m, layout, census, without)
+	if report.Needed.Stripes > 0 {
+		return fs.Tolerance{}
+	}
+	return report.Survives
+}
+
+func assess(m *fs.ClusterMap, layout Layout, census []fs.CensusRow, without []fs.ServerID) Report {
 	a := assessment{
 		Report: Report{Target: Target(m.Protection, m.Servers)},
-		layout: NewLayout(m), without: without,
+		layout: layout, without: without,
 		critical: map[string]bool{}, worst: map[fs.PGID]fs.Tolerance{},
 	}
 	groups := make(map[fs.PGID]*fs.PG, len(m.PGs))

@@ -3,6 +3,7 @@ package protection
 import (
 	"math/bits"
 	"slices"
+	"strconv"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -12,11 +13,23 @@ import (
 type Layout struct {
 	servers map[fs.ServerID]*fs.ServerInfo
 	failed  map[fs.ServerID]bool
+	devices Devices
+}
+
+// Devices names the device of each disk that shares one with another disk of its node.
+type Devices map[fs.ServerID]string
+
+// of returns a name for the device of a disk that is unique in the cluster.
+func (d Devices) of(s *fs.ServerInfo) string {
+	if device := d[s.ID]; device != "" {
+		return s.Node() + "/" + device
+	}
+	return strconv.Itoa(int(s.ID))
 }
 
 // NewLayout returns the layout of the servers in m, which must not change while it is used.
 func NewLayout(m *fs.ClusterMap) Layout {
-	l := Layout{make(map[fs.ServerID]*fs.ServerInfo, len(m.Servers)), map[fs.ServerID]bool{}}
+	l := Layout{servers: make(map[fs.ServerID]*fs.ServerInfo, len(m.Servers)), failed: map[fs.ServerID]bool{}}
 	for i := range m.Servers {
 		l.servers[m.Servers[i].ID] = &m.Servers[i]
 		if i < len(m.Status) && m.Status[i].Failed != "" {
@@ -59,8 +72,12 @@ func (l Layout) Survives(pg *fs.PG, gone uint32) (t fs.Tolerance, readable bool)
 	if spare < 0 {
 		return t, false
 	}
+	disks := spare
+	if len(l.devices) > 0 {
+		disks = mayFail(l.count(pg, gone, l.devices.of), spare)
+	}
 	return fs.Tolerance{
-		Disks: spare,
+		Disks: disks,
 		Nodes: mayFail(l.count(pg, gone, (*fs.ServerInfo).Node), spare),
 		Zones: mayFail(l.count(pg, gone, (*fs.ServerInfo).Zone), spare),
 	}, true

@@ -32,7 +32,11 @@ func (h *protectHandlers) protect(ctx context.Context, q admin.ProtectRequest) (
 		return admin.ProtectAnswer{}, err
 	}
 	cluster.Protection = setting
-	p, data, err := h.status.assessor.assess(ctx, withoutSilent(cluster, reports), !q.DryRun)
+	reachable := withoutSilent(cluster, reports)
+	p, data, err := h.status.assessor.assess(ctx, reachable, !q.DryRun)
+	if err == nil {
+		err = h.status.assessor.discount(ctx, p, reachable, reports, uncheckedDisks(&cluster, reports))
+	}
 	if err != nil {
 		return admin.ProtectAnswer{}, err
 	}

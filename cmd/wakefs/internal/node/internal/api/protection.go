@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/wakefs/wakefs/chunks/protection"
@@ -74,6 +75,26 @@ func (h *assessor) assess(
 		p.Left = h.moving.left(p.ToMove).Seconds()
 	}
 	return p, data, nil
+}
+
+// discount lowers p.Survives by what only the nodes know: the shards on unchecked disks may be
+// missing, and the disks on one device fail together.
+func (h *assessor) discount(
+	ctx context.Context, p *admin.Protection, m *fs.ClusterMap, reports map[string]*report, unchecked []fs.ServerID,
+) error {
+	devices := protection.Devices{}
+	for _, r := range reports {
+		if r != nil {
+			maps.Copy(devices, r.Devices)
+		}
+	}
+	if len(devices)+len(unchecked) == 0 {
+		return nil
+	}
+
+	census, err := h.census(ctx)
+	p.Survives = admin.Tolerance(protection.SurvivesOn(devices, m, census, unchecked...))
+	return err
 }
 
 func describeProtection(m *fs.ClusterMap, census []fs.CensusRow) (*admin.Protection, diagnosis.Data) {

@@ -40,6 +40,8 @@ type report struct {
 	Clock int64 `json:"clock_ns,omitempty"`
 	// Unchecked lists its disks whose shards it has not seen since it last opened them.
 	Unchecked []fs.ServerID `json:"unchecked,omitempty"`
+	// Devices names the device of each of its disks that shares one.
+	Devices map[fs.ServerID]string `json:"devices,omitempty"`
 	// Unwritable says why some of its disks reject writes, although they have space and serve reads.
 	Unwritable map[fs.ServerID]string `json:"unwritable,omitempty"`
 	// Copies is the space that copies of the metadata take on its data disks.
@@ -126,6 +128,7 @@ func (h *reporter) own() report {
 	r.Behind = h.copier.Behind()
 	r.Unchecked = h.scrubber.Unchecked()
 	r.Unwritable = h.disks.Unwritable()
+	r.Devices = h.disks.Devices()
 	since, reads, writes := h.disks.Traffic()
 	r.Traffic = &admin.Traffic{Since: since, Reads: admin.Transfers(reads), Writes: admin.Transfers(writes)}
 	r.Format = new(servedFormat)

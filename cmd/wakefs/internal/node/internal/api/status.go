@@ -188,10 +188,8 @@ func (h *statusHandlers) examine(
 		return diagnosis.Facts{}, err
 	}
 	unchecked := uncheckedDisks(&cluster, reports)
-	if len(unchecked) > 0 {
-		if st.Protection.Survives, err = h.assessor.survivesWithout(ctx, reachable, unchecked); err != nil {
-			return diagnosis.Facts{}, err
-		}
+	if err := h.assessor.discount(ctx, st.Protection, reachable, reports, unchecked); err != nil {
+		return diagnosis.Facts{}, err
 	}
 	roles := rolesOf(h.reporter.meta)
 	for _, r := range reports {
@@ -307,8 +305,11 @@ func (h *statusHandlers) metrics(ctx context.Context) (admin.Status, error) {
 		st.Space = spaceOf(h.reporter.meta)
 		st.Offsite = offsiteOf(h.reporter.offsite)
 	}
-	_, err = h.addCluster(ctx, &st, &m, &cluster)
-	return st, err
+	if _, err = h.addCluster(ctx, &st, &m, &cluster); err != nil {
+		return st, err
+	}
+	own := map[string]*report{"": {Devices: h.disks.Devices()}}
+	return st, h.assessor.discount(ctx, st.Protection, &cluster, own, nil)
 }
 
 // addCluster adds the metrics that come from the leader to st.

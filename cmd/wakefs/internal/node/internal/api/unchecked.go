@@ -4,9 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
 // uncheckedDisks returns the disks that work, but may lack shards of which the metadata does not
@@ -20,19 +18,6 @@ func uncheckedDisks(m *fs.ClusterMap, reports map[string]*report) (unchecked []f
 		}
 	}
 	return unchecked
-}
-
-// survivesWithout returns what the data survives if the shards on some disks do not count.
-func (h *assessor) survivesWithout(ctx context.Context, m *fs.ClusterMap, disks []fs.ServerID) (admin.Tolerance, error) {
-	census, err := h.census(ctx)
-	if err != nil {
-		return admin.Tolerance{}, err
-	}
-	report := protection.Assess(m, census, disks...)
-	if report.Needed.Stripes > 0 {
-		return admin.Tolerance{}, nil
-	}
-	return admin.Tolerance(report.Survives), nil
 }
 
 // requireChecked returns KindUnavailable while a disk is unchecked. No other disk may be given up

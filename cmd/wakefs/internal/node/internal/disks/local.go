@@ -19,11 +19,12 @@ import (
 
 // Local holds the chunk servers of this node. It implements fs.Servers.
 type Local struct {
-	mu     sync.RWMutex
-	m      map[fs.ServerID]fs.ShardStore
-	uuids  map[fs.ServerID]string
-	paths  map[fs.ServerID]string
-	hostFS map[fs.ServerID]string // the host file system of each disk, once known
+	mu      sync.RWMutex
+	m       map[fs.ServerID]fs.ShardStore
+	uuids   map[fs.ServerID]string
+	paths   map[fs.ServerID]string
+	hostFS  map[fs.ServerID]string // the host file system of each disk, once known
+	devices map[fs.ServerID]string // likewise, the device below that
 	// retained is the bytes of dead shards that each server keeps for older metadata backups.
 	retained map[fs.ServerID]uint64
 	opened   []Disk // copied on write
@@ -37,7 +38,7 @@ type Local struct {
 func newLocal() *Local {
 	return &Local{
 		m: make(map[fs.ServerID]fs.ShardStore), paths: make(map[fs.ServerID]string), hostFS: make(map[fs.ServerID]string),
-		uuids: make(map[fs.ServerID]string), started: time.Now(),
+		uuids: make(map[fs.ServerID]string), devices: make(map[fs.ServerID]string), started: time.Now(),
 	}
 }
 
@@ -57,6 +58,7 @@ func (l *Local) remove(id fs.ServerID, uuid string) {
 	delete(l.uuids, id)
 	delete(l.paths, id)
 	delete(l.hostFS, id)
+	delete(l.devices, id)
 }
 
 // noteClosed takes a disk out of those that Opened returns.
@@ -66,11 +68,14 @@ func (l *Local) noteClosed(uuid string) {
 	l.opened = slices.DeleteFunc(slices.Clone(l.opened), func(o Disk) bool { return o.Server.UUID() == uuid })
 }
 
-// setHostFS records which host file system a disk is on.
-func (l *Local) setHostFS(id fs.ServerID, system string) {
+// noteHardware records which host file system the folder of a disk is on, and which device.
+func (l *Local) noteHardware(id fs.ServerID, path string) {
+	system := fileSystemOf(path)
+	device := deviceOf(path, system)
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.hostFS[id] = system
+	l.hostFS[id], l.devices[id] = system, device
 }
 
 // sharers returns how many disks are on the same host file system as id, including id.

@@ -220,7 +220,7 @@ func (p *opener) serveDisk(id fs.ServerID, s *datadir.Slot, uuid string, here ch
 	d := chunks.NewDisk(id, here, why, func() (chunks.Opened, error) {
 		o, err := reopen()
 		if err == nil {
-			p.Servers.setHostFS(id, fileSystemOf(back.Path))
+			p.Servers.noteHardware(id, back.Path)
 		} else if !logged {
 			log.Error("a disk has failed: "+replaceAdvice(id), "err", err)
 		}
@@ -231,7 +231,7 @@ func (p *opener) serveDisk(id fs.ServerID, s *datadir.Slot, uuid string, here ch
 	p.Servers.setUUID(id, uuid)
 	p.Servers.Add(id, s.Path, d)
 	if here != nil {
-		p.Servers.setHostFS(id, fileSystemOf(s.Path))
+		p.Servers.noteHardware(id, s.Path)
 	}
 }
 
