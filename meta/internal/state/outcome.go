@@ -78,7 +78,7 @@ const (
 	markCleanedUp                      // another function has deleted the handled file
 	markBetween                        // see unit_deliveries.go
 	markEmpty                          // the file had no bytes
-	markReturned                       // an undo has restored the content, or a part of the unit
+	markReturned                       // an undo or a move has brought the content, or a part, again
 )
 
 // A pathHash tells one name or folder from the few others that a file has had. It is never 0.

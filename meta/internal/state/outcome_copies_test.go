@@ -165,8 +165,28 @@ func TestPairThatIsMovedByCopies(t *testing.T) {
 			bring(".xml", test.mate)
 			bring(".csv", test.head)
 			c.wantCalls(test.want)
+
+			if test.want == "" { // the next delivery overwrites nothing that is owed a call
+				c.send("/in/b.csv", "friday")
+				c.send("/in/b.xml", "friday")
+				c.wantCalls("/in/b.csv")
+				c.wantLost("")
+			}
 		})
 	}
+}
+
+func TestUndoReachesAFileThatWasMovedByACopy(t *testing.T) {
+	c := newClerk(t, readyBelowIn(0))
+	c.send("/in/a", "monday")
+	_, err := c.apply(c.callTx(&c.waiting()[0], c.newFile(c.resolve("/out"), "row")...))
+	c.must(err)
+	call := c.history().TxNum
+	c.moveByCopy("/in/a", "/in/b")
+	c.wantCalls("")
+
+	c.do(&fs.Undo{Record: call})
+	c.wantStates("f", "/in/b:missing(undone)")
 }
 
 // f converts /in to /out, and g takes those results.

@@ -207,6 +207,13 @@ func (j *judge) recordOf(f *audited, c *candidate) (last *outcome, err error) {
 	if last != nil && last.verdict == verdictOpen {
 		return nil, err
 	}
+	if last != nil && last.marks&markSkippedAgain != 0 && err == nil { // the call may have been for another file
+		var call fs.InvocationID
+		if call, err = unlessUndone(j.r, last.call); call == 0 {
+			last = new(*last)
+			last.undone = true
+		}
+	}
 	if last.isUndone() && c.n.hasLinks() { // a later call under another name may stand for this one
 		if other := f.sparingRecord(c.outcomes, f.id, c.n, &arrival{path: c.path, isMoved: true}); other != nil {
 			last = new(*other)

@@ -175,7 +175,7 @@ func (q *txQueue) recordRepetition(inv *fs.Invocation, s *stats) error {
 	}
 
 	s.hasOnce = true
-	err = orElse(q.recordSkipped(w, n, inv.Event.Path, last), q.renameHeadOfMates(w, s, inv.Event.Path, last.call))
+	err = orElse(q.recordSkipped(w, n, inv.Event.Path, last), q.recordMovedParts(w, s, n, inv.Event.Path, last.call))
 	return orElse(err, q.noteSent(s, inv.Event.Path, sent{event: inv.ID, ino: n.Ino, end: *last}))
 }
 

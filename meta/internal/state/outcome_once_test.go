@@ -481,19 +481,47 @@ var unitRules = map[string]fs.Match{
 	"/done": {Events: readyEvents, Globs: []string{"/in/*/done"}, Needs: []string{"."}},
 }
 
-func TestLargeUnitThatReturnsWaitsForAPerson(t *testing.T) {
+func TestLargeUnitThatArrivesAgainWaitsForAPerson(t *testing.T) {
+	changes := map[string]func(*clerk){
+		"restored": func(c *clerk) { c.restore("/in/d/done") }, "renamed": func(c *clerk) { c.move("/in/d", "/in/e") },
+	}
 	for head, rule := range unitRules {
-		t.Run(rule.Globs[0], func(t *testing.T) {
-			c := newClerk(t, rule)
-			for i := range maxParts {
-				c.send(fmt.Sprint("/in/d/", i), "monday")
-			}
-			c.send("/in/d/done", "x")
-			c.wantCalls("/in/d" + head)
+		for name, change := range changes {
+			t.Run(rule.Globs[0]+" "+name, func(t *testing.T) {
+				c := newClerk(t, rule)
+				for i := range maxParts {
+					c.send(fmt.Sprint("/in/d/", i), "monday")
+				}
+				c.send("/in/d/done", "x")
+				c.wantCalls("/in/d" + head)
 
-			c.restore("/in/d/done")
-			c.wantCalls("waits:person")
-		})
+				change(c)
+				c.wantCalls("waits:person")
+			})
+		}
+	}
+}
+
+// f converts the folders in /in to /out, and g takes those results.
+func TestRenamedFolderAtAConverterFollowsTheLaterStage(t *testing.T) {
+	for head, rule := range unitRules {
+		for books, want := range map[bool]string{false: "/in/e" + head, true: ""} {
+			t.Run(fmt.Sprint(rule.Globs[0], " ", books), func(t *testing.T) {
+				c := newClerk(t, rule)
+				c.addsUp = false
+				c.put(fs.Trigger{Name: "g", On: []fs.Match{{Events: readyEvents, Globs: []string{"/out/*"}}}})
+				c.send("/in/d/done", "x")
+				_, err := c.apply(c.callTx(&c.waiting()[0], c.newFile(c.resolve("/out"), "d")...))
+				c.must(err)
+				call := c.tx(&fs.Ack{ID: c.waiting()[0].ID, AddsUp: books})
+				call.Chain = []string{"f", "g"}
+				_, err = c.apply(call)
+				c.must(err)
+
+				c.move("/in/d", "/in/e")
+				c.wantCalls(want)
+			})
+		}
 	}
 }
 

@@ -114,15 +114,18 @@ func (t *txn) findParts(ack *fs.Ack, inv *fs.Invocation) error {
 	if w == nil || ack.Again || !(w.hasParts() || e.IsFolderArrival()) {
 		return nil
 	}
-	// A mate that any call has used is not lost, and a program may add up unnoticed.
-	if !ack.AddsUp && !inv.AddedUp && ack.Certain && len(w.needs) == 0 {
+	// A mate that any call has used is not lost, and a program or a later stage may add up unnoticed.
+	s, err := t.queue.stat(w.name)
+	if err != nil || s == nil {
+		return err
+	}
+	if !ack.AddsUp && !inv.AddedUp && ack.Certain && len(w.needs) == 0 && s.isConverter(w) {
 		return nil
 	}
 
 	if t.call.parts == nil {
 		t.call.parts = make(map[fs.InvocationID][]part)
 	}
-	var err error
 	t.call.parts[inv.ID], _, err = w.findParts(t.v, e.Path, e.IsFolderArrival())
 	return err
 }
@@ -185,25 +188,25 @@ func (t *txn) markPairUsed(w *subscriber, s *stats, a *fs.Ancestor) error {
 	return nil
 }
 
-// renameHeadOfMates marks the mates of a skipped head as used with its present name. A new head of
-// that name must wait for new mates too.
-func (q *txQueue) renameHeadOfMates(w *subscriber, s *stats, head string, call fs.InvocationID) error {
-	for _, need := range w.needs {
-		_, ino, err := entryAt(q.v, w.matePath(need, head))
-		if err != nil {
-			return err
-		}
-		used, err := isUsed(q.v, s.id, ino, 0)
-		if err != nil {
-			return err
-		}
-		if !used {
-			continue
-		}
+// recordMovedParts is for a unit that is skipped as handled. Its mates count as used with the present
+// name of the head, since a new head of that name must wait for new mates too. Its parts that are
+// copies get the records of their originals.
+func (q *txQueue) recordMovedParts(w *subscriber, s *stats, head *inode, at string, call fs.InvocationID) error {
+	if !w.isUnit(head, at) {
+		return nil
+	}
+	parts, _, err := w.findParts(q.v, at, head.IsDir())
+	if err != nil {
+		return err
+	}
 
-		n, err := q.tree.inode(ino)
-		if err == nil {
-			err = q.putBeside(n, outcome{ledger: s.id.parts(), call: call, covers: n.DataVersion, link: headName(head), marks: markAddsUp})
+	for _, p := range parts {
+		_, n, isMoved, err := w.repetitionOfPart(q.v, s, p)
+		if err == nil && !isMoved && p.isMate {
+			isMoved, err = isUsed(q.v, s.id, p.ino, 0)
+		}
+		if err == nil && isMoved {
+			err = q.putBeside(n, outcome{ledger: s.id.parts(), call: call, covers: n.DataVersion, link: headName(at), marks: markAddsUp})
 		}
 		if err != nil {
 			return err
@@ -251,10 +254,10 @@ func isUsed(r kv.Reader, id ledgerID, ino fs.Ino, head pathHash) (bool, error) {
 	return false, nil
 }
 
-// noteReturnedPart marks the record of a head that arrives because of an undo.
+// noteReturnedPart marks the record of a head that arrives because of an undo, or of a moved folder.
 func (ev *txEvents) noteReturnedPart(w *subscriber, head *inode) error {
 	s, err := ev.queue.stat(w.name)
-	if err != nil || s == nil || !s.hasOnce || !slices.ContainsFunc(ev.tx.Ops, isUndo) {
+	if err != nil || s == nil || !s.hasOnce || !slices.ContainsFunc(ev.tx.Ops, bringsKnownFiles) {
 		return err
 	}
 
@@ -266,9 +269,12 @@ func (ev *txEvents) noteReturnedPart(w *subscriber, head *inode) error {
 	return err
 }
 
-func isUndo(op fs.Op) bool {
-	_, is := op.(*fs.Undo)
-	return is
+func bringsKnownFiles(op fs.Op) bool {
+	switch op.(type) {
+	case *fs.Undo, *fs.Unfold:
+		return true
+	}
+	return false
 }
 
 // repetitionOfPart is repetitionOfCopy for a part of a unit, or the call that has used the part
@@ -350,10 +356,28 @@ func (w *subscriber) repetitionOfUnit(r kv.Reader, s *stats, a *arrival, n *inod
 			}
 		}
 	}
-	if last == nil && (len(w.needs) == 0 || n.IsDir()) {
-		return rep, nil
+	if last != nil || (len(w.needs) > 0 && !n.IsDir()) {
+		return w.repetitionSince(r, s, a, n, last)
 	}
 
+	// The result of a converter would be a new file at a later stage.
+	at := slices.IndexFunc(list, func(o outcome) bool { return o.ledger == id && o.isSuccessWith(n) })
+	if at < 0 {
+		return rep, nil
+	}
+	later, err := s.repetitionDownstream(r, list[at].call)
+	if later == (fs.Repetition{}) || err != nil {
+		return rep, err
+	}
+	if rep, err = w.repetitionSince(r, s, a, n, &list[at]); rep.Call != 0 {
+		rep = later
+	}
+	return rep, err
+}
+
+// repetitionSince compares the parts of a unit with what calls have used. last is the record of the
+// head, or nil for a new head with mates.
+func (w *subscriber) repetitionSince(r kv.Reader, s *stats, a *arrival, n *inode, last *outcome) (rep fs.Repetition, err error) {
 	parts, isAll, err := w.findParts(r, a.path, n.IsDir())
 	if err != nil {
 		return rep, err
@@ -368,7 +392,7 @@ func (w *subscriber) repetitionOfUnit(r kv.Reader, s *stats, a *arrival, n *inod
 		if !p.isMate && (last == nil || isAnyNew) {
 			break
 		}
-		used, err := isUsed(r, id, p.ino, name)
+		used, err := isUsed(r, s.id, p.ino, name)
 		if !used && err == nil {
 			_, _, used, err = w.repetitionOfPart(r, s, p)
 		}
