@@ -69,7 +69,7 @@ func (l *Launcher) startInImage(spec *Spec, call Call) (*Process, error) {
 
 // newContainer returns a process that has not started, and that has no volumes yet.
 func newContainer(tree *image.Tree, spec *Spec, call Call) *Process {
-	defaults := []string{"PATH=" + defaultImagePath, "HOME=" + tree.User.Home, "HOSTNAME=wakefs", javaLimit(call.Limits.Memory)}
+	defaults := []string{"PATH=" + defaultImagePath, "HOME=" + tree.User.Home, "HOSTNAME=wakefs"}
 	p := newProcess(&sandboxinit.Job{
 		File: spec.Args[0], Args: spec.Args, Dir: path.Join("/", cmp.Or(spec.Dir, tree.Config.WorkingDir)),
 		Env: lastValues(slices.Concat(defaults, tree.Config.Env, spec.Env)),

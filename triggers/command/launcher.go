@@ -161,7 +161,7 @@ func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*P
 		t.arrange(spec, l.Policy)
 		t.adjust(spec, j, &wanted)
 	}
-	j.Env = environment(append(j.Env, spec.Env...), wanted.home, call.Limits.Memory)
+	j.Env = environment(append(j.Env, spec.Env...), wanted.home)
 	if t != nil && len(spec.From) > 0 {
 		j.Env = withPythonGuard(j.Env)
 	}
@@ -187,6 +187,7 @@ func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*P
 }
 
 func newProcess(j *sandboxinit.Job, spec *Spec, call Call) *Process {
+	j.Memory = call.Limits.Memory
 	return &Process{job: j, limits: call.Limits, scratchLimit: spec.Scratch, done: make(chan struct{}), endTurn: func() {}}
 }
 
@@ -305,16 +306,12 @@ func availableUser(preferred int) (uid int, userNS bool) {
 }
 
 // environment adds a command's variables to the defaults.
-func environment(own []string, home string, memory int64) []string {
+func environment(own []string, home string) []string {
 	return lastValues(slices.Concat([]string{
 		"PATH=" + strings.Join(searchPath, ":"), "HOME=" + home, "TMPDIR=/tmp", "LANG=C.UTF-8", "TZ=UTC",
-		"PYTHONDONTWRITEBYTECODE=1", javaLimit(memory),
+		"PYTHONDONTWRITEBYTECODE=1",
 	}, own))
 }
-
-// javaLimit keeps Java from sizing its heap for the machine, and from collecting no garbage before
-// the budget ends it.
-func javaLimit(memory int64) string { return fmt.Sprint(sandboxinit.JavaOptions, memory) }
 
 // lastValues keeps the last variable of each name.
 func lastValues(all []string) []string {

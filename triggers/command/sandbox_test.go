@@ -110,13 +110,24 @@ func TestRunPathCanBeListed(t *testing.T) {
 	}
 }
 
-func TestHarmlessCallsAndJavaHeap(t *testing.T) {
+func TestHarmlessCalls(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, nil)
 	w.ok(shell("chrt --batch 0 true"))
 	w.refused(shell("chrt --fifo 1 true"))
-	if got := w.ok(shell("echo $JAVA_TOOL_OPTIONS")); got != fmt.Sprintln("-XX:MaxRAM="+fmt.Sprint(w.call.Limits.Memory)) {
-		t.Errorf("Java's options: %s", got)
+}
+
+// Java sizes its heap by what getconf prints here. The second job has the first one's sandbox.
+func TestBudgetIsTheMachinesMemory(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, nil)
+	w.call.Version = "one"
+	for _, budget := range []int64{256 << 20, 250 << 20} {
+		w.call.Limits.Memory = budget
+		got := w.ok(shell(`echo $(($(getconf _PHYS_PAGES) * $(getconf PAGESIZE))) $JAVA_TOOL_OPTIONS`))
+		if got != fmt.Sprintln(budget) {
+			t.Errorf("with a budget of %d bytes, the memory and Java's options are %s", budget, got)
+		}
 	}
 }
 
@@ -296,7 +307,7 @@ func TestAsOrdinaryUser(t *testing.T) {
 	if err := errors.Join(err, os.Chmod(dir, 0o755), os.Chmod(filepath.Dir(dir), 0o755)); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(bin, "act", "ordinary", "-test.run", "AsOrdinaryUser|AsOnAMachine|SeesWhatIsNamed|OutOfReach|NoProcessIsLeft|Mapped|Network|Scratch|Kept|Warm")
+	cmd := exec.Command(bin, "act", "ordinary", "-test.run", "AsOrdinaryUser|AsOnAMachine|SeesWhatIsNamed|OutOfReach|NoProcessIsLeft|Mapped|Network|Scratch|Kept|Warm|MachinesMemory|Container")
 	cmd.Dir, cmd.Env = dir, []string{"WAKEFS_ORDINARY_USER=1", "PATH=" + os.Getenv("PATH"), "GORACE=atexit_sleep_ms=0"}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
 	out, err := cmd.CombinedOutput()

@@ -59,8 +59,8 @@ import (
 // call. These count:
 //
 //   - cpu: all of its processes and threads.
-//   - memory: anonymous and shared pages, page tables and /tmp, but not libraries.
-//     JAVA_TOOL_OPTIONS tells Java the budget.
+//   - memory: anonymous and shared pages, page tables and /tmp, but not libraries. sysinfo(2)
+//     reports the budget as the machine's memory, so Java sizes its heap by it.
 //   - read and write: the data of files, its standard input and output, and its connections.
 //   - scratch: /tmp, which is then on a disk. /dev/shm stays in memory.
 //   - ops: each name that it looks up, creates or removes, each file that it opens or changes, each
@@ -81,8 +81,8 @@ import (
 type Cmd struct {
 	// Args holds the name of the program and its arguments.
 	Args []string
-	// Env holds NAME=value pairs. They add to PATH, HOME=/tmp, TMPDIR=/tmp, LANG=C.UTF-8, TZ=UTC
-	// and JAVA_TOOL_OPTIONS, or replace them.
+	// Env holds NAME=value pairs. They add to PATH, HOME=/tmp, TMPDIR=/tmp, LANG=C.UTF-8 and
+	// TZ=UTC, or replace them.
 	Env []string
 	// Dir is the working directory, which the program sees whole. The default is its own /tmp.
 	Dir string

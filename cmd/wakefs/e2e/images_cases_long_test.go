@@ -97,7 +97,7 @@ var twinScripts = []struct{ name, image, volumes, text string }{
 	{"the files of layers", "layers", "", twinTree + "\nstat -c %h /usr/bin/perl"},
 	{"the files of conda", "conda", "", strings.Replace(twinTree, "root home srv usr var etc", "usr", 1)},
 	{"the files of ocrmypdf", "ocrmypdf", "", twinTree},
-	{"the environment", "relative", "", `env | grep -vE '^(HOSTNAME|TERM|container|JAVA_TOOL_OPTIONS)=' | sort; umask; id; cat`},
+	{"the environment", "relative", "", `env | grep -vE '^(HOSTNAME|TERM|container)=' | sort; umask; id; cat`},
 	{"a volume on tmp", "layers", "CASE/more:/tmp", `ls /tmp; echo new >/tmp/new; rm /tmp/theirs`},
 	{"the tmp of the image", "layers", "", `ls /tmp; stat -c %a /tmp /var/tmp /dev/shm; touch /tmp/a /var/tmp/a /dev/shm/a`},
 	{"a volume on the image's files", "layers", "CASE/more:/srv/files", `ls /srv/files; echo more >>/srv/files/theirs`},

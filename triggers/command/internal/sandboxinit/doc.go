@@ -6,6 +6,7 @@
 //   - init.go: its start, and running a job; leftovers.go, discarded.go: what a job leaves
 //   - rootdir.go, machine.go, home.go, network.go: building the sandbox; image.go: a container
 //   - confine.go, seccomp*.go: dropping its privileges; chown.go: owners in a user namespace
+//   - supervisor.go: the system calls that it answers; memory.go: the budget as the machine's memory
 //   - watched.go: the mounts by which the node notices refused writes and missing programs
 //   - residue.go: the check between two jobs; warm.go, warm.py: forking Python
 package sandboxinit

@@ -125,6 +125,7 @@ func (r *runner) start(file int, j *Job, streams []int, result *Message) (child,
 	if err := decodeFile(file, j); err != nil {
 		return nil, fmt.Errorf("read the job: %w", err)
 	}
+	r.calls.memory.Store(j.Memory)
 	if err := furnish(j.HomeFiles); err != nil {
 		return nil, fmt.Errorf("fill the home folder: %w", err)
 	}

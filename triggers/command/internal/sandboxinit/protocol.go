@@ -48,6 +48,7 @@ type Job struct {
 	File, Dir string
 	Args, Env []string
 	HomeFiles []terminal.Entry // see furnish
+	Memory    int64            // its budget in bytes; see memory.go
 	AwaitJobs bool             // see leftovers.go
 	Script    int              // the index in Args of a script that starts warm, or 0; see warm.go
 	Reimport  bool             // the files that the warm parent has looked for have changed

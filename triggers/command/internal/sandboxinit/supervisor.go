@@ -11,27 +11,30 @@ import (
 )
 
 // A supervisor handles the system calls that the filter passes to the init process, as in
-// seccomp_unotify(2). Only calls that would fail anyway are passed, so no others can meet EINTR.
+// seccomp_unotify(2). A call that waits for it can meet EINTR, so only those are passed that would
+// fail anyway, and those that programs make at their start.
 type supervisor struct {
 	families         []uint32 // see Network.build
 	isListening      bool
-	hasRefusedSocket atomic.Bool // until the next call of attemptToConnect
+	listener         int
+	memory           atomic.Int64 // see Job.Memory
+	hasRefusedSocket atomic.Bool  // until the next call of attemptToConnect
 }
 
 // install installs the filter on the calling thread. Linux allows a thread one listener, so below
-// another, as on WSL 2, the kernel fails those calls by itself.
+// another, as on WSL 2, the kernel answers those calls by itself.
 func (s *supervisor) install(p *Plan) error {
 	first := containerRules(p)
 	if p.UserNS && p.Image == nil {
 		first = chownRules(uint32(p.UID))
 	}
 
-	listener, err := confine.Listen(slices.Concat(first, filter(s.families, true)))
+	listener, err := confine.Listen(slices.Concat(first, memoryRules, filter(s.families, true)))
 	if err != nil {
 		return confine.Seccomp(slices.Concat(containerRules(p), filter(s.families, false)), 0)
 	}
-	s.isListening = true
-	go s.serve(listener)
+	s.isListening, s.listener = true, listener
+	go s.serve()
 	return nil
 }
 
@@ -43,34 +46,47 @@ type notification struct {
 	args            [6]uint64
 }
 
-func (s *supervisor) serve(listener int) {
-	defer unix.Close(listener) // the calls then fail, instead of waiting for ever
-	ioctl := func(request uintptr, arg unsafe.Pointer) (errno unix.Errno) {
-		for errno = unix.EINTR; errno == unix.EINTR; {
-			_, _, errno = unix.Syscall(unix.SYS_IOCTL, uintptr(listener), request, uintptr(arg))
-		}
-		return errno
+// A response is struct seccomp_notif_resp.
+type response struct {
+	id, value    uint64
+	error, flags int32
+}
+
+func failWith(e unix.Errno) response { return response{error: -int32(e)} }
+
+func (s *supervisor) ioctl(request uintptr, arg unsafe.Pointer) (errno unix.Errno) {
+	for errno = unix.EINTR; errno == unix.EINTR; {
+		_, _, errno = unix.Syscall(unix.SYS_IOCTL, uintptr(s.listener), request, uintptr(arg))
 	}
+	return errno
+}
+
+func (s *supervisor) serve() {
+	defer unix.Close(s.listener) // the calls then fail, instead of waiting for ever
 
 	for errno := unix.Errno(0); errno == 0 || errno == unix.ENOENT; { // the latter: it was interrupted
 		var n notification
-		errno = ioctl(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n))
+		errno = s.ioctl(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n))
 		if errno == 0 {
-			response := struct {
-				id, value    uint64
-				error, flags int32
-			}{id: n.id, error: -int32(s.handle(&n))}
-			errno = ioctl(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&response))
+			r := s.handle(&n)
+			r.id = n.id
+			errno = s.ioctl(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&r))
 		}
 	}
 }
 
-func (s *supervisor) handle(n *notification) unix.Errno {
-	if n.call != unix.SYS_SOCKET {
-		result, _ := n.chown().(unix.Errno)
-		return result
+func (s *supervisor) handle(n *notification) response {
+	switch n.call {
+	case unix.SYS_SOCKET:
+		s.hasRefusedSocket.Store(true)
+		return failWith(socketError(s.families, uint32(n.args[0])))
+	case unix.SYS_SYSINFO:
+		if s.reportMemory(n) {
+			return response{}
+		}
+		return response{flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
 	}
 
-	s.hasRefusedSocket.Store(true)
-	return socketError(s.families, uint32(n.args[0]))
+	result, _ := n.chown().(unix.Errno)
+	return failWith(result)
 }

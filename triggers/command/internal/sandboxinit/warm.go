@@ -36,8 +36,6 @@ var ForkSafe = append(strings.Fields(`
 	random re shutil sqlite3 statistics string struct subprocess sys tarfile tempfile textwrap time
 	typing uuid wave xml zipfile`), terminal.LargeLibraries...)
 
-const JavaOptions = "JAVA_TOOL_OPTIONS=-XX:MaxRAM="
-
 // warmStart is what an init process keeps for the jobs of one script.
 type warmStart struct {
 	key    []string // what the imports may depend on
@@ -59,8 +57,7 @@ type parent struct {
 func (w *warmStart) prepare(j *Job, p *Plan) error {
 	var key []string
 	if j.Script > 0 {
-		env := slices.DeleteFunc(slices.Clone(j.Env), func(v string) bool { return strings.HasPrefix(v, JavaOptions) })
-		key = slices.Concat([]string{j.Dir}, j.Args[:j.Script+1], env)
+		key = slices.Concat([]string{j.Dir}, j.Args[:j.Script+1], j.Env)
 	}
 	if slices.Equal(key, w.key) && !j.Reimport {
 		return nil
