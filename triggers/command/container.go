@@ -58,7 +58,11 @@ func (l *Launcher) startInImage(spec *Spec, call Call) (*Process, error) {
 		return nil, &SandboxError{errors.New("this node has not unpacked the function's image")}
 	}
 
-	p := newContainer(tree, spec, call)
+	p, err := newContainer(tree, spec, call)
+	if err != nil {
+		unuse()
+		return nil, wake.Permanent(err)
+	}
 	p.unuse, t.inImage = unuse, true
 	for _, v := range mounts {
 		p.plan.Image.Volumes = append(p.plan.Image.Volumes, sandboxinit.Volume{Path: v.Path, Folder: v.Folder, ReadOnly: v.ReadOnly})
@@ -68,19 +72,24 @@ func (l *Launcher) startInImage(spec *Spec, call Call) (*Process, error) {
 }
 
 // newContainer returns a process that has not started, and that has no volumes yet.
-func newContainer(tree *image.Tree, spec *Spec, call Call) *Process {
-	defaults := []string{"PATH=" + defaultImagePath, "HOME=" + tree.User.Home, "HOSTNAME=wakefs"}
+func newContainer(tree *image.Tree, spec *Spec, call Call) (*Process, error) {
+	user, err := tree.User("")
+	if err != nil {
+		return nil, err
+	}
+
+	defaults := []string{"PATH=" + defaultImagePath, "HOME=" + user.Home, "HOSTNAME=wakefs"}
 	p := newProcess(&sandboxinit.Job{
 		File: spec.Args[0], Args: spec.Args, Dir: path.Join("/", cmp.Or(spec.Dir, tree.Config.WorkingDir)),
 		Env: lastValues(slices.Concat(defaults, tree.Config.Env, spec.Env)),
 	}, spec, call)
 
 	p.sandbox = &sandbox{born: time.Now(), plan: &sandboxinit.Plan{
-		UID: tree.User.UID, UserNS: true, TmpSize: call.Limits.Memory, Tasks: maxTasks(),
+		UID: user.UID, UserNS: true, TmpSize: call.Limits.Memory, Tasks: maxTasks(),
 		Network: planNetwork(true, spec.TCP), PIDStart: sandboxinit.NextPIDStart(),
-		Image: &sandboxinit.Image{Tree: tree.Root, GID: tree.User.GID, IsForeign: ImageOwner() >= 0},
+		Image: &sandboxinit.Image{Tree: tree.Root, GID: user.GID, Folders: tree.Config.Volumes, IsForeign: ImageOwner() >= 0},
 	}}
-	return p
+	return p, nil
 }
 
 // adjustForImage completes the user namespace. The node's own ID is not in that of a root node.
@@ -130,8 +139,11 @@ func (l *Launcher) ProbeImages(withScratch bool) error {
 	}
 
 	call := Call{Lock: new(sync.Mutex), Limits: Limits{CPU: time.Minute, Memory: 64 << 20}}
-	p, err := newContainer(tree, spec, call).launch(l, spec, call, nil)
+	p, err := newContainer(tree, spec, call)
 	if err != nil {
+		return err
+	}
+	if _, err := p.launch(l, spec, call, nil); err != nil {
 		return err
 	}
 	// A container that works gets as far as looking for the program.

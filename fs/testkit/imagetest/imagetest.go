@@ -30,6 +30,7 @@ type Config struct {
 	Architecture         string // this machine's, if empty
 	Entrypoint, Cmd, Env []string
 	User, WorkingDir     string
+	Volumes              []string
 }
 
 // A File is a regular file, a symbolic link or a directory.
@@ -149,8 +150,12 @@ func (c Config) document(t testing.TB, layers [][]byte) string {
 		Platform: oci.Platform{OS: "linux", Architecture: cmp.Or(c.Architecture, runtime.GOARCH)},
 		Config: oci.ImageConfig{
 			Entrypoint: c.Entrypoint, Cmd: c.Cmd, Env: c.Env, User: c.User, WorkingDir: c.WorkingDir,
+			Volumes: map[string]struct{}{},
 		},
 		RootFS: oci.RootFS{Type: "layers"},
+	}
+	for _, dir := range c.Volumes {
+		image.Config.Volumes[dir] = struct{}{}
 	}
 	for _, layer := range layers {
 		image.RootFS.DiffIDs = append(image.RootFS.DiffIDs, digest.FromBytes(layer))

@@ -30,9 +30,9 @@ type Tree struct {
 	Key  Key
 	Root string `json:"-"`
 	Info
-	User User
 
-	FileOwner int      // see Options.Owner
+	// RootOwner is Options.Owner. Trees of release 0.10.0 lack it, so they are unpacked again.
+	RootOwner int
 	Stamps    []string // of the last archives that were seen to have its digest
 
 	uses int
@@ -109,7 +109,7 @@ func (c *Cache) readTree(dir string) (t *Tree, isOurs bool) {
 
 	t = &Tree{Root: filepath.Join(dir, "root")}
 	text, err := os.ReadFile(filepath.Join(dir, treeFile))
-	if err != nil || json.Unmarshal(text, t) != nil || t.Key != k || t.FileOwner != c.fileOwner {
+	if err != nil || json.Unmarshal(text, t) != nil || t.Key != k || t.RootOwner != c.fileOwner {
 		return nil, true
 	}
 	return t, true
@@ -203,7 +203,7 @@ func (c *Cache) unpack(ctx context.Context, k Key, stamp string, archive io.Read
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(part)) }()
 
-	t := &Tree{Key: k, Root: filepath.Join(c.dirOf(k), "root"), FileOwner: c.fileOwner, Stamps: []string{stamp}}
+	t := &Tree{Key: k, Root: filepath.Join(c.dirOf(k), "root"), RootOwner: c.fileOwner, Stamps: []string{stamp}}
 	t.Info, err = Unpack(ctx, archive, part, Options{Owner: c.fileOwner, Reserve: c.reserver()})
 	switch {
 	case err != nil:
@@ -214,7 +214,7 @@ func (c *Cache) unpack(ctx context.Context, k Key, stamp string, archive io.Read
 		return faultf("the image is for %q, and this machine has %s; save it with --platform linux/%[2]s",
 			t.Config.Architecture, runtime.GOARCH)
 	}
-	if t.User, err = userOf(filepath.Join(part, "root"), t.Config.User); err != nil {
+	if _, err := userOf(filepath.Join(part, "root"), t.Config.User); err != nil {
 		return err
 	}
 

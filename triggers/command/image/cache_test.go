@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -83,13 +84,14 @@ func TestUserOfAnImage(t *testing.T) {
 	must(t, os.Mkdir(root+"/etc", 0o755))
 	must(t, os.WriteFile(root+"/accounts", []byte("root:x:0:0::/root:/bin/sh\napp:x:10:20::/home/app:\n"), 0o644))
 	must(t, os.Symlink("/accounts", root+"/etc/passwd"))
-	must(t, os.WriteFile(root+"/etc/group", []byte("staff:x:50:\n"), 0o644))
+	must(t, os.WriteFile(root+"/etc/group", []byte("staff:x:50:\nown:x:20:app\nvideo:x:44:other,app\n"), 0o644))
 
+	app := User{10, 20, []int{20, 44}, "/home/app"}
 	for text, want := range map[string]User{
-		"": {0, 0, "/root"}, "app": {10, 20, "/home/app"}, "10": {10, 20, "/home/app"}, "app:staff": {10, 50, "/home/app"},
-		"1000": {1000, 0, "/"}, "1000:1000": {1000, 1000, "/"},
+		"": {0, 0, []int{0}, "/root"}, "app": app, "10": app, "app:": app, "app:staff": {10, 50, []int{50}, "/home/app"},
+		":staff": {0, 50, []int{50}, "/root"}, "1000": {1000, 0, []int{0}, "/"}, "1000:1000": {1000, 1000, []int{1000}, "/"},
 	} {
-		if got, err := userOf(root, text); got != want || err != nil {
+		if got, err := userOf(root, text); !reflect.DeepEqual(got, want) || err != nil {
 			t.Errorf("USER %s: %+v, %v", text, got, err)
 		}
 	}

@@ -6,5 +6,5 @@
 //   - unpack.go: the entry points; archive.go, streams.go, layers.go: the one pass over an archive
 //   - manifest.go: choosing its image; tree.go: applying the layers; output.go: writing the files
 //   - cache.go: the unpacked images of a node; cacheroom.go: how much of the disk they may take
-//   - user.go: the IDs and the home folder of an image's USER
+//   - config.go: how an image runs; user.go: the IDs and the home folder of its USER
 package image

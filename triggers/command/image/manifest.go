@@ -41,11 +41,13 @@ type lacking string
 func (l lacking) Error() string { return fmt.Sprintf("it lacks %.100q", string(l)) }
 
 // A search finds the images of an archive. Docker lists all platforms of an image, but saves only
-// those that it has pulled, so an incomplete image is an error only if there is no other.
+// those that it has pulled, so an incomplete image is an error only if there is no other. A damaged
+// image is one only if no image for this machine is whole.
 type search struct {
 	members
 	found     map[string]*candidate // by the digest of the configuration
 	lacks     error                 // the first
+	damage    error                 // the first
 	manifests int
 }
 
@@ -90,6 +92,8 @@ func (ms members) choose() (*candidate, error) {
 			return nil, errSeveralImages
 		}
 		return native[0], nil
+	case s.damage != nil:
+		return nil, s.damage
 	case len(linux) == 1:
 		return linux[0], nil
 	case len(linux) > 1:
@@ -102,12 +106,16 @@ func (ms members) choose() (*candidate, error) {
 		"`--platform linux/%s`, and save it with `docker save`", runtime.GOARCH)
 }
 
-// tolerate notes that a member is lacking, and returns other errors.
+// tolerate notes what is wrong with one image, and returns other errors.
 func (s *search) tolerate(err error) error {
-	if _, ok := errors.AsType[lacking](err); !ok {
+	switch _, isLacking := errors.AsType[lacking](err); {
+	case isLacking:
+		s.lacks = cmp.Or(s.lacks, err)
+	case errors.Is(err, ErrInvalid) && err != errSeveralImages:
+		s.damage = cmp.Or(s.damage, err)
+	default:
 		return err
 	}
-	s.lacks = cmp.Or(s.lacks, err)
 	return nil
 }
 
@@ -189,14 +197,7 @@ func (s *search) add(configName string, layers []string) error {
 			len(layers), len(image.RootFS.DiffIDs))
 	}
 
-	c := &candidate{os: cmp.Or(image.OS, "linux"), variant: image.Variant, config: Config{
-		Architecture: image.Architecture,
-		Entrypoint:   image.Config.Entrypoint,
-		Cmd:          image.Config.Cmd,
-		Env:          image.Config.Env,
-		User:         image.Config.User,
-		WorkingDir:   image.Config.WorkingDir,
-	}}
+	c := &candidate{os: cmp.Or(image.OS, "linux"), variant: image.Variant, config: configOf(image.Architecture, &image.Config)}
 	for i, name := range layers {
 		layer, err := s.open(clean(name))
 		if err != nil {

@@ -20,13 +20,6 @@ const (
 // of the reader, the disk, the context and Options.Reserve do not match.
 var ErrInvalid = errors.New("invalid image archive")
 
-// Config is what an image says about how it runs.
-type Config struct {
-	Architecture         string // as GOARCH spells it
-	Entrypoint, Cmd, Env []string
-	User, WorkingDir     string
-}
-
 // Info describes an archive.
 type Info struct {
 	Digest string // SHA-256 of the archive's bytes as stored, in 64 hexadecimal digits

@@ -53,7 +53,7 @@ const sampleTree = "a=upper, b=lower"
 
 var sampleConfig = imagetest.Config{
 	Architecture: runtime.GOARCH, Entrypoint: []string{"sh", "-c"}, Cmd: []string{"ls"},
-	Env: []string{"A=b"}, User: "app:staff", WorkingDir: "/data",
+	Env: []string{"A=b"}, User: "app:staff", WorkingDir: "/data", Volumes: []string{"/a", "/b"},
 }
 
 func sampleLayers(t testing.TB) [][]byte {
@@ -78,6 +78,14 @@ func expectSample(t *testing.T, archive []byte) {
 	}
 	if !reflect.DeepEqual(info.Config, Config(sampleConfig)) {
 		t.Errorf("the configuration is %+v", info.Config)
+	}
+}
+
+func TestEmptyEntrypointAndRelativeVolume(t *testing.T) {
+	archive := imagetest.Docker(t, imagetest.Config{Entrypoint: []string{""}, Volumes: []string{"cache/"}})
+	info, err := Inspect(t.Context(), bytes.NewReader(archive))
+	if err != nil || info.Config.Entrypoint != nil || !slices.Equal(info.Config.Volumes, []string{"/cache"}) {
+		t.Errorf("%+v, %v", info.Config, err)
 	}
 }
 
@@ -135,6 +143,11 @@ func TestIndexes(t *testing.T) {
 			return []oci.Descriptor{addIndex(t, archive, addForeign(t, archive, "s390x"), sample,
 				addEmpty(t, archive, oci.Platform{OS: "windows", Architecture: runtime.GOARCH}),
 				addEmpty(t, archive, oci.Platform{OS: "linux", Architecture: runtime.GOARCH, Variant: "v9"}))}
+		},
+		"another platform is damaged": func(archive files, sample oci.Descriptor) []oci.Descriptor {
+			damaged := addForeign(t, archive, "s390x")
+			archive[blobName(damaged.Digest)] = imagetest.File{Text: "{}"}
+			return []oci.Descriptor{damaged, sample}
 		},
 		"platforms that were not pulled": func(archive files, sample oci.Descriptor) []oci.Descriptor {
 			return []oci.Descriptor{addIndex(t, archive, absent, sample)}
@@ -243,6 +256,11 @@ func TestRefusals(t *testing.T) {
 		{"several images of OCI", indexOf(func(a files) []oci.Descriptor {
 			return []oci.Descriptor{addForeign(t, a, runtime.GOARCH), a.AddImage(t, sampleConfig, plain)}
 		}), "several images; save only one"},
+		{"only another architecture is whole", indexOf(func(a files) []oci.Descriptor {
+			native := addForeign(t, a, runtime.GOARCH)
+			a[blobName(native.Digest)] = imagetest.File{Text: "{}"}
+			return []oci.Descriptor{native, addForeign(t, a, "s390x")}
+		}), "does not match"},
 		{"several other architectures", indexOf(func(a files) []oci.Descriptor {
 			return []oci.Descriptor{addForeign(t, a, "s390x"), addForeign(t, a, "mips")}
 		}), "none for linux/" + runtime.GOARCH},

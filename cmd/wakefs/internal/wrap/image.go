@@ -149,7 +149,7 @@ func (b *builder) readArchive() error {
 
 	entrypoint, command := mapped(info.Config.Entrypoint, withoutPlaceholders), mapped(info.Config.Cmd, withoutPlaceholders)
 	if b.o.Entrypoint != nil {
-		entrypoint, command = slices.DeleteFunc([]string{*b.o.Entrypoint}, func(word string) bool { return word == "" }), nil
+		entrypoint, command = image.EntrypointOf(*b.o.Entrypoint), nil
 	}
 	if len(b.o.Command) > 0 {
 		command = b.o.Command

@@ -20,6 +20,7 @@ type Image struct {
 	Tree    string // the machine's directory with the image's files
 	GID     int    // of the program
 	Volumes []Volume
+	Folders []string // those of the image's VOLUME
 
 	// IsForeign says that the node is root, and that Tree belongs to a user of its own. The user
 	// namespace has only that user, whom the init process has yet to become. It may not be able to
@@ -218,6 +219,15 @@ func furnishContainer(p *Plan, trees []int) error {
 	for i, text := range []string{hostsText(p), hostName + "\n"} {
 		if err := replaceFile(HostFiles[i], text); err != nil {
 			return fmt.Errorf("cannot write %s in the image: %w; make /etc a folder there", HostFiles[i], err)
+		}
+	}
+
+	for _, dir := range p.Image.Folders {
+		fd, err := reach(dir, true, maxLinks)
+		if err == nil {
+			unix.Close(fd)
+		} else if err != unix.EXDEV { // it is in a mount of the container, such as /dev/shm
+			return fmt.Errorf("cannot create the image's VOLUME %q: %w; correct the image", dir, err)
 		}
 	}
 
