@@ -22,17 +22,23 @@ import (
 )
 
 // A command in an image gets a new sandbox for each call, since the overlay would keep its changes.
-// That sandbox is always a user namespace with one user, who has the ID of the image's USER.
+// That sandbox is always a user namespace. On a node that is root it has image.IDCount users, and
+// otherwise one, who has the ID of the image's USER.
 
 // ImageOwner returns the user and group to whom the files of images must belong, or -1 if that is
-// the node's own user. A node that is root has one ID for all, since calls share these files.
-func ImageOwner() int {
-	uid, isOwn := availableUser(firstUID + uidCount)
-	if isOwn {
-		return -1
+// the node's own user; see image.Options. All containers have the same IDs, since calls share these
+// files.
+func ImageOwner() int { return imageOwner() }
+
+var imageOwner = sync.OnceValue(func() int {
+	if os.Geteuid() == 0 && hasIDs("uid_map", image.FirstID, image.IDCount) && hasIDs("gid_map", image.FirstID, image.IDCount) {
+		return image.FirstID
 	}
-	return uid
-}
+	if uid, isOwn := availableUser(nobodyUID); !isOwn {
+		return uid
+	}
+	return -1
+})
 
 // defaultImagePath is the PATH that Docker gives an image without one.
 const defaultImagePath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -73,7 +79,7 @@ func (l *Launcher) startInImage(spec *Spec, call Call) (*Process, error) {
 
 // newContainer returns a process that has not started, and that has no volumes yet.
 func newContainer(tree *image.Tree, spec *Spec, call Call) (*Process, error) {
-	user, err := tree.User("")
+	user, err := tree.User(spec.User)
 	if err != nil {
 		return nil, err
 	}
@@ -87,19 +93,37 @@ func newContainer(tree *image.Tree, spec *Spec, call Call) (*Process, error) {
 	p.sandbox = &sandbox{born: time.Now(), plan: &sandboxinit.Plan{
 		UID: user.UID, UserNS: true, TmpSize: call.Limits.Memory, Tasks: maxTasks(),
 		Network: planNetwork(true, spec.TCP), PIDStart: sandboxinit.NextPIDStart(),
-		Image: &sandboxinit.Image{Tree: tree.Root, GID: user.GID, Folders: tree.Config.Volumes, IsForeign: ImageOwner() >= 0},
+		Image: &sandboxinit.Image{
+			Tree: tree.Root, GID: user.GID, Groups: user.Groups, Folders: tree.Config.Volumes,
+			IsForeign: ImageOwner() >= 0, HasUsers: ImageOwner() == image.FirstID,
+		},
 	}}
+	p.plan.Network.SeemsConnected = len(spec.TCP) > 0
 	return p, nil
 }
 
 // adjustForImage completes the user namespace. The node's own ID is not in that of a root node.
 func adjustForImage(sys *syscall.SysProcAttr, i *sandboxinit.Image) {
 	sys.GidMappings[0].ContainerID = i.GID
-	sys.AmbientCaps = append(sys.AmbientCaps, unix.CAP_DAC_OVERRIDE) // for the overlay
+	sys.AmbientCaps = slices.Concat(sys.AmbientCaps, sandboxinit.ContainerCapabilities, []uintptr{unix.CAP_SYS_PTRACE})
 	if i.IsForeign {
 		owner := ImageOwner()
 		sys.UidMappings[0].HostID, sys.GidMappings[0].HostID, sys.GidMappingsEnableSetgroups = owner, owner, true
-		sys.AmbientCaps = append(sys.AmbientCaps, unix.CAP_SETUID, unix.CAP_SETGID)
+	}
+	if i.HasUsers {
+		all := []syscall.SysProcIDMap{{HostID: image.FirstID, Size: image.IDCount}}
+		sys.UidMappings, sys.GidMappings = all, all
+	}
+}
+
+// errKeepsChangingUser is not permanent, since a node that is root may take the next attempt.
+var errKeepsChangingUser = errors.New("it keeps starting itself as another user, and a container has only one unless wakefs " +
+	"runs as root; to start it as that user, " + repeatNew + " --user NAME")
+
+// checkTasks limits a container's processes and threads, which RLIMIT_NPROC does only for each user.
+func (p *Process) checkTasks(tasks uint64) {
+	if limit := 2 * p.plan.Tasks; p.plan.Image != nil && tasks > limit {
+		p.fail(fmt.Errorf("its users together have more than %d processes and threads; let it start fewer", limit))
 	}
 }
 

@@ -25,7 +25,7 @@
 //   - hanging.go: paths of the machine that do not answer
 //   - warmroom.go: the memory of the warm sandboxes that wait
 //   - warmturns.go: how many sandboxes a warm script gets; warmsettings.go: when it imports again
-//   - usage.go, cgroup.go: CPU time and memory; scratch.go: a /tmp on a disk
+//   - usage.go, unnamed.go, cgroup.go: CPU time and memory; scratch.go: a /tmp on a disk
 //   - network.go, relay.go: the loopback interface, and connections to the outside
 //
 // Staging the files instead would need a scratch disk, and would copy a film to read its header.

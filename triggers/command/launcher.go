@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/triggers/command/image"
@@ -50,6 +51,7 @@ type Spec struct {
 	File      string // of the program; empty if the node decides
 	NodePaths []string
 	Image     string // the digest of the image that has the program, or ""
+	User      string // replaces the image's USER, unless it is empty
 }
 
 // A Call is the function that a program runs for.
@@ -236,10 +238,11 @@ func (p *Process) begin(l *Launcher, spec *Spec, call Call, t *typed) error {
 	if call.Host != nil { // a trial of the sandbox has none
 		call.Host.BeginProgram(spec.State, spec.From)
 	}
-	p.view = newView(call, scope, spec, t, uint32(p.plan.UID), p.plan.Binds, p.fail)
+	owner := fuse.Owner{Uid: uint32(p.plan.UID), Gid: uint32(p.plan.UID)}
 	if p.plan.Image != nil {
-		p.view.owner.Gid = uint32(p.plan.Image.GID)
+		owner.Gid = uint32(p.plan.Image.GID)
 	}
+	p.view = newView(call, scope, spec, t, owner, p.plan.Binds, p.fail)
 	p.hasDirs = make(chan struct{})
 	p.view.mayHoldLock, p.view.procLink = p.mayHoldLock, p.procLink
 
@@ -277,7 +280,7 @@ func (p *Process) sendJob(spec *Spec) error {
 }
 
 // The user IDs of programs. A node that runs as root picks one of uidCount from firstUID on, which
-// follow those of workers.
+// follow those of workers, and precede image.FirstID.
 const (
 	firstUID     = 2_001_000_000
 	uidCount     = 1_000_000
@@ -293,16 +296,25 @@ func availableUser(preferred int) (uid int, userNS bool) {
 	if os.Geteuid() != 0 {
 		return namespaceUID, true
 	}
-	ranges, _ := os.ReadFile("/proc/self/uid_map") // a container's root may have few IDs to give
 	for _, uid := range []int{preferred, nobodyUID} {
-		for line := range strings.Lines(string(ranges)) {
-			var first, outside, count int
-			if _, err := fmt.Sscan(line, &first, &outside, &count); err == nil && uid >= first && uid < first+count {
-				return uid, false
-			}
+		if hasIDs("uid_map", uid, 1) {
+			return uid, false
 		}
 	}
 	return namespaceUID, true
+}
+
+// hasIDs reports whether a map of the node's user namespace has a range. The root of a container
+// may have few IDs to give.
+func hasIDs(file string, id, n int) bool {
+	ranges, _ := os.ReadFile("/proc/self/" + file) // without it, there are none
+	for line := range strings.Lines(string(ranges)) {
+		var first, outside, count int
+		if _, err := fmt.Sscan(line, &first, &outside, &count); err == nil && id >= first && id+n <= first+count {
+			return true
+		}
+	}
+	return false
 }
 
 // environment adds a command's variables to the defaults.

@@ -105,6 +105,8 @@ func (p *Process) Wait() (wake.Exit, error) {
 		return exit, p.err
 	case !p.result.Done:
 		return exit, errors.New("the sandbox was killed, perhaps because the machine ran out of memory")
+	case p.result.KeepsChangingUser:
+		return exit, errKeepsChangingUser
 	case p.job.AwaitJobs && exit.Code == 0 && p.result.Killed.Jobs != nil:
 		return exit, errKilled(p.result.Killed)
 	case exit.Code == 0 && p.complaints.err != nil:
@@ -213,7 +215,7 @@ func (p *Process) awaitResult() {
 	defer settleDirs()
 	sample := func() {
 		settleDirs()
-		s := &sampler{proc: p.dirs[0], tmp: p.dirs[1], cgroup: p.cgroup, limits: p.limits, earlier: p.cpu}
+		s := &sampler{proc: p.dirs[0], tmp: p.dirs[1], cgroup: p.cgroup, limits: p.limits, earlier: p.cpu, unnamed: p.unnamed}
 		sampling.Go(func() { s.run(stop, p.publish) })
 		if p.scratch != nil {
 			sampling.Go(func() { p.watchScratch(stop, s.proc) })
@@ -238,6 +240,8 @@ func (p *Process) awaitResult() {
 			p.relay.serve(fds[0], m.Destination)
 		case m.Tree != "":
 			p.machine.trees = append(p.machine.trees, machineTree{m.Tree, fds[0]})
+		case m.IPCLists:
+			p.unnamed = &unnamedMemory{ipcLists: fds}
 		case m.Watched:
 			p.machine.serve(fds[0], p.plan, p.fail)
 		case m.Overlay && len(fds) == 0:
@@ -310,6 +314,8 @@ func (p *Process) failed() bool {
 }
 
 func (p *Process) publish(u Usage) {
+	p.checkTasks(u.tasks)
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.usage = u

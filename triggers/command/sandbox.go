@@ -24,8 +24,9 @@ type sandbox struct {
 	scratch *scratch    // nil if /tmp is in memory
 	conn    *connection // nil until it has mounted the view
 	machine machineFS
-	unuse   func() // gives its image back to the cache; nil if it has none
-	dirs    []int  // its /proc and /dev/shm; nil until it has them
+	unuse   func()         // gives its image back to the cache; nil if it has none
+	dirs    []int          // its /proc and /dev/shm; nil until it has them
+	unnamed *unnamedMemory // nil unless it is a container
 
 	// See kept.go.
 	purpose purpose
@@ -128,6 +129,9 @@ func namespaces(p *sandboxinit.Plan) *syscall.SysProcAttr {
 
 // pipeOwner returns the owner for a program's pipes, or -1 if that is the node's user.
 func pipeOwner(p *sandboxinit.Plan) int {
+	if p.Image != nil && p.Image.HasUsers {
+		return ImageOwner() + p.UID
+	}
 	if p.Image != nil {
 		return ImageOwner()
 	}
@@ -200,6 +204,9 @@ func (s *sandbox) end() (*os.ProcessState, error) {
 // release frees what the node has opened for the sandbox.
 func (s *sandbox) release() {
 	sandboxinit.CloseAll(s.dirs)
+	if s.unnamed != nil {
+		sandboxinit.CloseAll(s.unnamed.ipcLists)
+	}
 	if s.socket != nil {
 		s.socket.Close()
 	}

@@ -22,6 +22,8 @@ type Usage struct {
 	Starved time.Duration
 	// Starving reports whether the processes were runnable lately but got almost no CPU time.
 	Starving bool
+
+	tasks uint64 // processes and threads
 }
 
 // A sandbox is sampled often when it is close to a limit, and otherwise seldom.
@@ -39,7 +41,8 @@ type sampler struct {
 	proc, tmp int
 	cgroup    Cgroup
 	limits    Limits
-	earlier   time.Duration // the CPU time of the sandbox's earlier programs
+	earlier   time.Duration  // the CPU time of the sandbox's earlier programs
+	unnamed   *unnamedMemory // nil unless the sandbox is a container
 
 	usage     Usage
 	window    time.Time     // start of the period that is checked for starvation
@@ -74,25 +77,38 @@ func (s *sampler) sample() {
 	}
 	pids := s.numbered(".")
 	var cpu time.Duration
-	memory := tmp
+	var tasks uint64
+	var anonymous, shared int64
 	for _, pid := range pids {
-		if stat := s.stat(pid); len(stat) > 14 {
+		if stat := s.stat(pid); len(stat) > 17 {
+			threads, _ := strconv.ParseUint(stat[17], 10, 64)
+			tasks += threads
 			for _, ticks := range stat[11:15] { // its own, and those of the children it has waited for
 				n, _ := strconv.ParseInt(ticks, 10, 64)
 				cpu += time.Duration(n) * clockTick
 			}
 		}
 		if pid != "1" {
-			memory += s.kibibytes(pid+"/status", "RssAnon:", "RssShmem:", "VmPTE:", "VmSwap:")
+			status := s.read(pid + "/status")
+			anonymous += kibibytes(status, "RssAnon:", "VmPTE:", "VmSwap:")
+			shared += kibibytes(status, "RssShmem:")
 		}
 	}
+
+	var unnamed int64 // its pages are among the shared ones while they are mapped
+	if s.unnamed != nil {
+		unnamed = s.measureUnnamed(pids)
+	}
+	memory := tmp + anonymous + max(shared, unnamed)
 	if memory > s.limits.Memory && len(pids) > 2 {
-		memory = tmp + s.exactMemory(pids)
+		anonymous, shared = s.exactMemory(pids)
+		memory = tmp + anonymous + max(shared, unnamed)
 	}
 	if s.cgroup != "" {
 		cpu = s.cgroup.cpu()
 	}
 	u := &s.usage
+	u.tasks = tasks
 	u.CPU, u.Memory, u.Peak = max(u.CPU, cpu-s.earlier), memory, max(u.Peak, memory)
 	if period := time.Since(s.window); period >= maxSampleInterval {
 		ran := u.CPU - s.windowCPU
@@ -106,18 +122,20 @@ func (s *sampler) sample() {
 }
 
 // exactMemory counts pages that forked processes share only once. It is slow.
-func (s *sampler) exactMemory(pids []string) (sum int64) {
+func (s *sampler) exactMemory(pids []string) (anonymous, shared int64) {
 	for _, pid := range pids {
 		if pid == "1" {
 			continue
 		}
-		n := s.kibibytes(pid+"/smaps_rollup", "Pss_Anon:", "Pss_Shmem:", "SwapPss:")
-		if n == 0 { // the node may not read it
-			n = s.kibibytes(pid+"/status", "RssAnon:", "RssShmem:", "VmSwap:")
+		text := s.read(pid + "/smaps_rollup")
+		own, common := kibibytes(text, "Pss_Anon:", "SwapPss:"), kibibytes(text, "Pss_Shmem:")
+		if own+common == 0 { // the node may not read it
+			text = s.read(pid + "/status")
+			own, common = kibibytes(text, "RssAnon:", "VmSwap:"), kibibytes(text, "RssShmem:")
 		}
-		sum += n
+		anonymous, shared = anonymous+own, shared+common
 	}
-	return sum
+	return anonymous, shared
 }
 
 // runnable reports whether a thread of the processes is running or waiting for a CPU.
@@ -139,8 +157,7 @@ func (s *sampler) stat(dir string) []string {
 }
 
 // kibibytes returns the sum of fields that count KiB, in bytes.
-func (s *sampler) kibibytes(file string, names ...string) (sum int64) {
-	text := s.read(file)
+func kibibytes(text []byte, names ...string) (sum int64) {
 	for _, name := range names {
 		sum += field(text, name) << 10
 	}

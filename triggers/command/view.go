@@ -25,7 +25,7 @@ type view struct {
 	call        Call // without a Host, the view has nothing but the sandbox's mount points
 	scope       *scope
 	from        []string   // see wake.Cmd.From
-	owner       fuse.Owner // of every file, for the program; the Host checks the real permissions
+	owner       fuse.Owner // of files, for the program; the Host checks the real permissions
 	fail        func(error)
 	mayHoldLock func(pid uint32) bool
 	procLink    func(pid uint32, name string) string
@@ -64,13 +64,14 @@ type node struct {
 	attr     wake.Attr
 	children map[string]*node // those that the kernel knows
 
-	visible    bool   // it is in the scope, with all below it; otherwise it is on the way there
-	implied    bool   // no argument names it or a directory above it; see implied.go
-	program    bool   // it is the program that runs, which must not change itself
-	missing    bool   // a directory on the way that the Host may not have yet
-	mountPoint bool   // it belongs to the sandbox, not to the Host
-	target     string // of a symbolic link that belongs to the sandbox
-	special    uint32 // the type bits of such a socket or pipe, or 0
+	visible    bool       // it is in the scope, with all below it; otherwise it is on the way there
+	implied    bool       // no argument names it or a directory above it; see implied.go
+	program    bool       // it is the program that runs, which must not change itself
+	missing    bool       // a directory on the way that the Host may not have yet
+	mountPoint bool       // it belongs to the sandbox, not to the Host
+	target     string     // of a symbolic link that belongs to the sandbox
+	special    uint32     // the type bits of such a socket or pipe, or 0
+	owner      fuse.Owner // as the program sees it; see showOwner
 
 	standsFor string // its path, if its names do not give that; see aboveDir and volumes.go
 	inputPath string // where it was, if it is among the files that a command line handles
@@ -105,10 +106,10 @@ type entry struct {
 }
 
 // newView returns the view for a program. fail ends the program with an error.
-func newView(call Call, s *scope, spec *Spec, t *typed, owner uint32, binds []sandboxinit.Bind, fail func(error)) *view {
+func newView(call Call, s *scope, spec *Spec, t *typed, owner fuse.Owner, binds []sandboxinit.Bind, fail func(error)) *view {
 	v := &view{
 		RawFileSystem: fuse.NewDefaultRawFileSystem(), call: call, scope: s, from: spec.From,
-		owner: fuse.Owner{Uid: owner, Gid: owner}, fail: fail, started: time.Now(),
+		owner: owner, fail: fail, started: time.Now(),
 		nodes: []*node{nil}, byIno: map[uint64]*node{}, listings: map[uint64]*listing{},
 		concealed: map[string]bool{}, held: map[string]bool{},
 		nodePaths: spec.NodePaths, typed: t,
@@ -170,7 +171,7 @@ func (v *view) emptyDir() wake.Attr {
 func (v *view) add(dir *node, name string, a wake.Attr) *node {
 	n := v.byIno[a.Ino]
 	if n == nil {
-		n = &node{id: v.ids.base + uint64(len(v.nodes)), layers: v.layers, attr: a}
+		n = &node{id: v.ids.base + uint64(len(v.nodes)), layers: v.layers, attr: a, owner: v.owner}
 		v.nodes = append(v.nodes, n)
 		if a.Mode.IsDir() {
 			n.children = map[string]*node{}
@@ -421,7 +422,7 @@ func (v *view) fillAttr(n *node, out *fuse.Attr) {
 	a := &n.attr
 	*out = fuse.Attr{
 		Ino: n.id, Size: uint64(a.Size), Blocks: uint64(a.Size+511) / 512, Blksize: 128 << 10,
-		Mode: n.fileType() | uint32(a.Mode.Perm()), Nlink: max(a.Nlink, uint32(n.links())), Owner: v.owner,
+		Mode: n.fileType() | uint32(a.Mode.Perm()), Nlink: max(a.Nlink, uint32(n.links())), Owner: n.owner,
 	}
 	if a.Mode.IsDir() && out.Nlink > 0 {
 		out.Nlink = 1 // the number of subdirectories is unknown

@@ -42,6 +42,7 @@ func (v *view) Create(_ <-chan struct{}, in *fuse.CreateIn, name string, out *fu
 	}
 	n := v.add(dir, name, a)
 	n.visible, n.created, n.written, n.opens = true, true, true, 1
+	v.noteMaker(n, &in.InHeader)
 	n.isAppended = in.Flags&unix.O_APPEND != 0
 	if n.isAppended {
 		v.call.Host.NoteAppend(f)

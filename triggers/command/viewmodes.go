@@ -63,11 +63,33 @@ func (v *view) noteChosen(n *node, in *fuse.SetAttrIn) {
 		}
 	}
 
+	if v.typed.inImage {
+		n.showOwner(in)
+		return
+	}
 	if uid, ok := in.GetUID(); ok {
 		chooseID(&n.chosen.UID, uid, v.owner.Uid)
 	}
 	if gid, ok := in.GetGID(); ok {
 		chooseID(&n.chosen.GID, gid, v.owner.Gid)
+	}
+}
+
+// showOwner carries out a chown in a container. Its users mean nothing in wakefs, so they own files
+// only in the view.
+func (n *node) showOwner(in *fuse.SetAttrIn) {
+	if uid, ok := in.GetUID(); ok && uid != sandboxinit.NoID {
+		n.owner.Uid = uid
+	}
+	if gid, ok := in.GetGID(); ok && gid != sandboxinit.NoID {
+		n.owner.Gid = gid
+	}
+}
+
+// noteMaker shows a new file of a container with the user who has made it.
+func (v *view) noteMaker(n *node, h *fuse.InHeader) {
+	if v.typed.isInImage() {
+		n.owner = h.Owner
 	}
 }
 

@@ -97,7 +97,8 @@ func (v *view) mkdirImplied(p string) error {
 }
 
 // newName calls create with the path of a new name, and replies with its node.
-func (v *view) newName(dir uint64, name string, out *fuse.EntryOut, create func(p string) error) fuse.Status {
+func (v *view) newName(h *fuse.InHeader, name string, out *fuse.EntryOut, create func(p string) error) fuse.Status {
+	dir := h.NodeId
 	p, err := v.mayName(v.node(dir), name)
 	if err == nil {
 		err = v.noteDenied(create(p), p)
@@ -111,14 +112,17 @@ func (v *view) newName(dir uint64, name string, out *fuse.EntryOut, create func(
 	}
 	n := v.add(v.node(dir), name, a)
 	n.visible, n.attr.Nlink = true, a.Nlink
-	n.created = n.created || !a.Mode.IsRegular() // a new name of a file is a hard link
+	if !a.Mode.IsRegular() { // a new name of a file is a hard link
+		n.created = true
+		v.noteMaker(n, h)
+	}
 	v.guards.NoteNamed(n.fileID(), name, false)
 	v.fillEntry(n, out)
 	return fuse.OK
 }
 
 func (v *view) Mkdir(_ <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
-	status := v.newName(in.NodeId, name, out, func(p string) error {
+	status := v.newName(&in.InHeader, name, out, func(p string) error {
 		perm, restore := v.useUmask(in.Mode, in.Umask)
 		defer restore()
 		return v.call.Host.Mkdir(p, perm)
@@ -137,7 +141,7 @@ func (v *view) Symlink(_ <-chan struct{}, h *fuse.InHeader, target, name string,
 		v.noteRefused(v.node(h.NodeId).below(name))
 		return fuse.EPERM
 	}
-	return v.newName(h.NodeId, name, out, func(p string) error { return v.call.Host.Symlink(target, p) })
+	return v.newName(h, name, out, func(p string) error { return v.call.Host.Symlink(target, p) })
 }
 
 func (v *view) Link(_ <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
@@ -151,7 +155,7 @@ func (v *view) Link(_ <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.E
 	if old.lowerEntry() != nil || crossesWork(old.path(), v.node(in.NodeId).below(name)) {
 		return fuse.EXDEV
 	}
-	return v.newName(in.NodeId, name, out, func(p string) error {
+	return v.newName(&in.InHeader, name, out, func(p string) error {
 		if old.created && len(v.from) > 0 { // a file with several names cannot change its owner
 			if err := v.inherit(old); err != nil {
 				return err

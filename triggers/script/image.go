@@ -14,8 +14,9 @@ import (
 
 // An Image is the container image in which a function's command runs.
 type Image struct {
-	Path   string `json:"path"`   // of its archive in wakefs
-	Digest string `json:"sha256"` // of that file
+	Path   string `json:"path"`           // of its archive in wakefs
+	Digest string `json:"sha256"`         // of that file
+	User   string `json:"user,omitempty"` // replaces the image's USER
 }
 
 // String returns the path, and enough of the digest for a person.
@@ -26,11 +27,29 @@ func (s *Spec) RunsPrograms() bool { return len(s.Run) > 0 || s.Image != nil }
 
 var sha256Text = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
-// image parses //wake:image PATH SHA256.
+var imageUser = regexp.MustCompile(`^[\w.@-]{1,64}(:[\w.@-]{0,64})?$`)
+
+// CheckImageUser returns an error unless a text has the form of Image.User.
+func CheckImageUser(text string) error {
+	if !imageUser.MatchString(text) {
+		return fmt.Errorf("%q is not a user of an image; write a name or a number, and optionally a colon and a group", text)
+	}
+	return nil
+}
+
+// image parses //wake:image PATH SHA256 [USER].
 func (d *directives) image(pos token.Pos, args []word) {
-	if len(args) != 2 || !sha256Text.MatchString(args[1].text) {
-		d.errorf(pos, "usage: //wake:image PATH SHA256, with what sha256sum prints for that archive")
+	if len(args) < 2 || len(args) > 3 || !sha256Text.MatchString(args[1].text) {
+		d.errorf(pos, "usage: //wake:image PATH SHA256 [USER], with what sha256sum prints for that archive")
 		return
+	}
+
+	var user string
+	if len(args) == 3 {
+		user = args[2].text
+		if err := CheckImageUser(user); err != nil {
+			d.errorf(args[2].pos, "%v", err)
+		}
 	}
 
 	at := args[0].text
@@ -38,7 +57,7 @@ func (d *directives) image(pos token.Pos, args []word) {
 	if !path.IsAbs(at) || path.Clean(at) != at || !isPrintable {
 		d.errorf(args[0].pos, "%q is not the clean path of a file in wakefs, such as /images/tools.tar", at)
 	} else if d.once(pos, "image") {
-		d.spec.Image = &Image{Path: at, Digest: args[1].text}
+		d.spec.Image = &Image{Path: at, Digest: args[1].text, User: user}
 	}
 }
 
@@ -73,7 +92,7 @@ func (c *Container) Mounts() ([]wake.Volume, error) {
 	for _, v := range c.Volumes {
 		v.Path, v.Folder = path.Clean(v.Path), path.Clean(v.Folder)
 		if !path.IsAbs(v.Path) || !path.IsAbs(v.Folder) || isContainersOwn(v.Path) {
-			return nil, fmt.Errorf("a volume cannot be at %q; choose an absolute path outside /proc and /dev, such as /data", v.Path)
+			return nil, fmt.Errorf("a volume cannot be at %q; choose an absolute path outside /proc, /sys and /dev, such as /data", v.Path)
 		}
 		if i := overlapping(v.Path); i >= 0 {
 			return nil, fmt.Errorf("the volumes at %q and %q overlap; give each a path of its own", mounts[i].Path, v.Path)
@@ -89,7 +108,9 @@ func (c *Container) Mounts() ([]wake.Volume, error) {
 	return mounts, c.checkPlaceholders(mounts)
 }
 
-func isContainersOwn(p string) bool { return p == "/" || Within(p, "/proc") || Within(p, "/dev") }
+func isContainersOwn(p string) bool {
+	return p == "/" || Within(p, "/proc") || Within(p, "/sys") || Within(p, "/dev")
+}
 
 // checkPlaceholders returns an error if one in the line would name another file than in wakefs.
 func (c *Container) checkPlaceholders(mounts []wake.Volume) error {

@@ -111,7 +111,7 @@ func (s *server) startCommand(d *protocol.Decoder) error {
 		return err
 	}
 	if s.spec.Image != nil {
-		spec.Image = s.spec.Image.Digest
+		spec.Image, spec.User = s.spec.Image.Digest, s.spec.Image.User
 	} else if name := spec.Args[0]; !slices.Contains(s.spec.Run, name) {
 		return s.putCommandError(fmt.Errorf("the script does not declare it; add //wake:allow run %.64s: %w",
 			name, fs.ErrPermission))

@@ -35,9 +35,10 @@ type Config struct {
 
 // A File is a regular file, a symbolic link or a directory.
 type File struct {
-	Text string
-	Link string // makes it a symbolic link
-	Mode int64  // as for chmod. If 0: 0o755 for a directory or a text that begins with #!, else 0o644
+	Text  string
+	Link  string // makes it a symbolic link
+	Owner int    // its user and group
+	Mode  int64  // as for chmod. If 0: 0o755 for a directory or a text that begins with #!, else 0o644
 }
 
 // Files are one layer, by path. A path that ends in a slash is a directory. Parents are implied.
@@ -64,7 +65,7 @@ func (files Files) Tar(t testing.TB) []byte {
 	w := tar.NewWriter(&out)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		f := all[name]
-		h := &tar.Header{Name: name, Linkname: f.Link, Size: int64(len(f.Text)), Mode: 0o644, ModTime: Date}
+		h := &tar.Header{Name: name, Linkname: f.Link, Size: int64(len(f.Text)), Mode: 0o644, ModTime: Date, Uid: f.Owner, Gid: f.Owner}
 		switch {
 		case f.Link != "":
 			h.Typeflag = tar.TypeSymlink

@@ -30,13 +30,14 @@ const (
 	kindDropped  // a device or a fifo: it replaces what had its name, and is not created
 )
 
-// An entry is what a layer says about one name. There may be MaxEntries, so it has only 48 bytes.
+// An entry is what a layer says about one name. There may be MaxEntries, so it has only 56 bytes.
 type entry struct {
 	dir        *string // empty or with a final slash; shared with the entry before, if equal
 	text       string  // the name, which is empty for the root, and then a link's target
 	modified   int64   // in nanoseconds since 1970
 	blocks     uint32  // of a file
 	number     uint32  // of the file that holds the content
+	uid, gid   uint32  // below IDCount
 	links      uint16  // how many hard links were made to it
 	nameLength uint16
 	mode       uint16
@@ -137,12 +138,9 @@ func newEntry(h *tar.Header, lastDir *string) (*entry, error) {
 		return nil, pathTooLong(h.Name)
 	}
 
-	e := &entry{dir: lastDir, nameLength: uint16(len(name)), mode: uint16(h.Mode&0o1777 | 0o600)}
+	e := &entry{dir: lastDir, nameLength: uint16(len(name)), mode: uint16(h.Mode & 0o1777), uid: idOf(h.Uid), gid: idOf(h.Gid)}
 	if dir != *lastDir {
 		e.dir = new(strings.Clone(dir))
-	}
-	if h.Typeflag == tar.TypeDir || e.mode&0o111 != 0 {
-		e.mode |= 0o100
 	}
 	e.modified = int64(h.ModTime.Sub(time.Unix(0, 0))) // saturates, unlike UnixNano
 
@@ -172,6 +170,15 @@ func newEntry(h *tar.Header, lastDir *string) (*entry, error) {
 		return nil, damaged("the link %.200q has no target", e.path())
 	}
 	return e, nil
+}
+
+// idOf gives the files of an owner beyond IDCount to nobody.
+func idOf(id int) uint32 {
+	const nobody = 65534
+	if id < 0 || id >= IDCount {
+		return nobody
+	}
+	return uint32(id)
 }
 
 func pathTooLong(name string) error {

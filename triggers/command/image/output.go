@@ -150,15 +150,25 @@ func (o *output) place(ctx context.Context, n *node, name string) (err error) {
 }
 
 func (o *output) setAttributes(name string, e *entry) (err error) {
+	uid, gid, mode := o.Owner, o.Owner, uint32(e.mode)
+	switch {
+	case o.Owner == FirstID:
+		uid, gid = uid+int(e.uid), gid+int(e.gid)
+	case e.kind == kindDir || mode&0o111 != 0:
+		mode |= 0o700
+	default:
+		mode |= 0o600
+	}
+
 	if e.kind != kindSymlink {
-		err = unix.Fchmodat(o.rootFD, name, uint32(e.mode), 0)
+		err = unix.Fchmodat(o.rootFD, name, mode, 0)
 	}
 	if err == nil {
 		date := unix.NsecToTimespec(e.modified)
 		err = unix.UtimesNanoAt(o.rootFD, name, []unix.Timespec{date, date}, unix.AT_SYMLINK_NOFOLLOW)
 	}
 	if err == nil && o.Owner != -1 {
-		err = unix.Fchownat(o.rootFD, name, o.Owner, o.Owner, unix.AT_SYMLINK_NOFOLLOW)
+		err = unix.Fchownat(o.rootFD, name, uid, gid, unix.AT_SYMLINK_NOFOLLOW)
 	}
 
 	if err != nil {

@@ -16,6 +16,12 @@ const (
 	MaxEntries = 500_000  // files, folders, links and whiteouts
 )
 
+// The ID n of an image is FirstID+n on a machine that has that many to give.
+const (
+	FirstID = 2_002_000_000
+	IDCount = 2_000_000_000
+)
+
 // ErrInvalid matches every fault of an archive itself, including a size beyond the limits. Errors
 // of the reader, the disk, the context and Options.Reserve do not match.
 var ErrInvalid = errors.New("invalid image archive")
@@ -29,7 +35,8 @@ type Info struct {
 
 // Options are the options of Unpack.
 type Options struct {
-	// Owner is the user and the group of every file. -1 leaves them to the process.
+	// Owner is the user and the group of every file, who may also read and change them all. -1 leaves
+	// them to the process. With FirstID, files keep the owners and modes of the image instead.
 	Owner int
 
 	// Reserve, unless nil, is called before further bytes go to the disk, with whole blocks. Its

@@ -64,6 +64,9 @@ func parseID(id, name string) (int, error) {
 	if err != nil {
 		return 0, faultf("the image's /etc/passwd or /etc/group lacks %q; correct the image's USER, or --user", name)
 	}
+	if n >= IDCount {
+		return 0, faultf("the ID of %q is not below %d; correct the image's USER, or --user", name, IDCount)
+	}
 	return int(n), nil
 }
 

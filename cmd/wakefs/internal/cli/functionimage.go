@@ -36,8 +36,6 @@ var notWithImage = [][2]string{
 var dockerFlags = map[string]string{
 	"e":       "write --env",
 	"rm":      "leave it out: a container is always removed",
-	"user":    "leave it out: results get the owner of their input",
-	"u":       "leave it out: results get the owner of their input",
 	"i":       "leave it out: a call has no terminal, and no input",
 	"t":       "leave it out: a call has no terminal, and no input",
 	"init":    "leave it out: a container always has an init process",
@@ -52,7 +50,7 @@ func checkImageFlags(cmd *cobra.Command, o *wrap.Options) error {
 		o.Entrypoint = new(flags.Lookup("entrypoint").Value.String())
 	}
 
-	for _, name := range []string{"image", "volume", "entrypoint", "workdir"} {
+	for _, name := range []string{"image", "volume", "entrypoint", "workdir", "user"} {
 		if flags.Changed(name) && o.Image == "" {
 			return usagef("--%s needs the archive of an image, as in --image MOUNT/images/tools.tar", name)
 		}

@@ -157,7 +157,7 @@ var commandFlagGroups = []struct{ heading, flags string }{
 	{"The files of a command", "in match settle every done failed ignore-handled"},
 	{"Its results", "out stdout flat expect filter append publish overwrite"},
 	{"What else it uses", "with without home env secret without-env read write server without-network loopback"},
-	{"Its container", "image volume entrypoint workdir"},
+	{"Its container", "image volume entrypoint workdir user"},
 	{"Its speed and limits", "warm no-warm concurrency budget attempts"},
 }
 

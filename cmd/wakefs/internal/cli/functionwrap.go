@@ -49,6 +49,7 @@ func commandFlags(o *wrap.Options) *pflag.FlagSet {
 	f.StringArrayVarP(&o.Volumes, "volume", "v", nil, "FOLDER:PATH[:ro] gives the container a folder of wakefs, {dir} or {out} at that path")
 	f.String("entrypoint", "", "the program to run in place of the image's ENTRYPOINT; '' for none")
 	f.StringVarP(&o.Workdir, "workdir", "w", "", "the current folder in the container, in place of the image's WORKDIR")
+	f.StringVarP(&o.User, "user", "u", "", "NAME[:GROUP] in the container, in place of the image's USER; it does not decide who owns the results")
 	f.BoolVar(&o.Warm, "warm", false, "make the imports of a script in Python once, and fork it for each file; "+
 		"the default if it imports numpy, pandas or the like")
 	f.BoolVar(&o.NoWarm, "no-warm", false, "start Python anew for each file")

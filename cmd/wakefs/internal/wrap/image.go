@@ -142,7 +142,7 @@ func (b *builder) readArchive() error {
 		return fmt.Errorf("--image %s: %w", ShellWord(b.o.Image), err)
 	}
 
-	b.Image = &script.Image{Path: b.inWakefs(b.archive.Path), Digest: info.Digest}
+	b.Image = &script.Image{Path: b.inWakefs(b.archive.Path), Digest: info.Digest, User: b.o.User}
 	if arch := info.Config.Architecture; arch != runtime.GOARCH {
 		b.warn("the image is for %q, and this machine has %s; only nodes with that architecture take calls", arch, runtime.GOARCH)
 	}
@@ -183,6 +183,9 @@ func withoutPlaceholders(word string) string {
 func (b *builder) checkContainer() error {
 	if b.o.Workdir != "" && (!path.IsAbs(b.o.Workdir) && !strings.HasPrefix(b.o.Workdir, "{")) {
 		return usagef("--workdir %s: name an absolute path in the container, {dir} or {out}", ShellWord(b.o.Workdir))
+	}
+	if err := script.CheckImageUser(b.o.User); err != nil && b.o.User != "" {
+		return usagef("--user: %v", err)
 	}
 	if err := b.checkLine(); err != nil {
 		return err

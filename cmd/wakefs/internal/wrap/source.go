@@ -99,7 +99,7 @@ func (b *builder) directives() (lines []string) {
 		written, lines = append(written, "${Failed}"), append(lines, "failures")
 	}
 	if b.Image != nil {
-		add("image", script.QuotePath, b.Image.Path, b.Image.Digest)
+		add("image", script.QuotePath, append([]string{b.Image.Path, b.Image.Digest}, strings.Fields(b.Image.User)...)...)
 	} else {
 		// One glob has both parts of the record, since each glob must match a file.
 		records := "{" + b.Record + "," + b.record.Names + "}"

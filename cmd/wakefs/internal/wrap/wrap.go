@@ -72,6 +72,7 @@ type Options struct {
 	Volumes    []string // FOLDER:PATH, or FOLDER:PATH:ro
 	Entrypoint *string  // nil for that of the image
 	Workdir    string
+	User       string // NAME or NAME:GROUP; "" for that of the image
 
 	// FromRoot gives the command the paths from the root of wakefs, as releases up to 0.9.0 did.
 	FromRoot bool

@@ -2,7 +2,9 @@ package sandboxinit
 
 import (
 	"errors"
+	"slices"
 	"syscall"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -14,6 +16,18 @@ const niceness = 10
 
 // MaxDescriptors limits the open files of each process.
 const MaxDescriptors = 1024
+
+// maxContainerDescriptors does so in a container. Docker allows more, but each takes memory of the
+// kernel, which only a cgroup counts.
+const maxContainerDescriptors = 1 << 16
+
+// ContainerCapabilities are those of a container's root, as in Docker. They count only for what
+// belongs to its user namespace.
+var ContainerCapabilities = []uintptr{
+	unix.CAP_CHOWN, unix.CAP_DAC_OVERRIDE, unix.CAP_FOWNER, unix.CAP_FSETID, unix.CAP_KILL, unix.CAP_SETGID, unix.CAP_SETUID,
+	unix.CAP_SETPCAP, unix.CAP_NET_BIND_SERVICE, unix.CAP_NET_RAW, unix.CAP_SYS_CHROOT, unix.CAP_MKNOD, unix.CAP_AUDIT_WRITE,
+	unix.CAP_SETFCAP,
+}
 
 // SpareThreads is how far the init process may exceed Plan.Tasks. Go's runtime starts a thread at
 // any time, and crashes if a program has used up the limit.
@@ -44,10 +58,15 @@ func withoutSpareThreads(start func() (pid int, err error)) (int, error) {
 // the kernel has Landlock.
 func dropPrivileges(p *Plan, calls *supervisor) (hasLandlock bool, err error) {
 	var s steps
-	for resource, limit := range map[int]uint64{
+	limits := map[int]uint64{
 		unix.RLIMIT_CORE: 0, unix.RLIMIT_MSGQUEUE: 0, unix.RLIMIT_NOFILE: MaxDescriptors,
 		unix.RLIMIT_NPROC: p.Tasks + SpareThreads, unix.RLIMIT_RTPRIO: 0,
-	} {
+	}
+	if p.Image != nil {
+		limits[unix.RLIMIT_NOFILE] = maxContainerDescriptors
+		delete(limits, unix.RLIMIT_MSGQUEUE)
+	}
+	for resource, limit := range limits {
 		s.do("set a resource limit", func() error {
 			var old syscall.Rlimit
 			if err := syscall.Getrlimit(resource, &old); err != nil {
@@ -68,7 +87,12 @@ func dropPrivileges(p *Plan, calls *supervisor) (hasLandlock bool, err error) {
 				syscall.Setresuid(p.UID, p.UID, p.UID))
 		})
 	}
-	s.do("drop capabilities", dropCapabilities)
+	s.do("drop capabilities", func() error {
+		if p.Image != nil {
+			return keepContainerCapabilities()
+		}
+		return keepCapabilities(0)
+	})
 	// A change of user has cleared the parent-death signal.
 	s.do("set the parent-death signal", func() error {
 		return unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0)
@@ -84,15 +108,37 @@ func dropPrivileges(p *Plan, calls *supervisor) (hasLandlock bool, err error) {
 	return hasLandlock, s.err
 }
 
-// dropCapabilities clears the capabilities of all threads. In a binary with cgo, such as one with
-// the race detector, Go can do so only for the calling thread.
-func dropCapabilities() error {
-	err := confine.DropCapabilities()
+// keepContainerCapabilities bounds what the program can get. The init process also keeps
+// CAP_SYS_PTRACE, to look at the processes of all users. The kernel lets no process trace another
+// that has more capabilities.
+func keepContainerCapabilities() error {
+	kept := uint32(1 << unix.CAP_SYS_PTRACE)
+	for c := uintptr(0); ; c++ {
+		if slices.Contains(ContainerCapabilities, c) {
+			kept |= 1 << c
+			continue
+		}
+
+		switch err := unix.Prctl(unix.PR_CAPBSET_DROP, c, 0, 0, 0); err {
+		case nil:
+		case unix.EINVAL: // the kernel has no more
+			return keepCapabilities(kept)
+		default:
+			return err
+		}
+	}
+}
+
+// keepCapabilities clears the other capabilities of all threads, and makes none inheritable. In a
+// binary with cgo, such as one with the race detector, Go can do so only for the calling thread.
+func keepCapabilities(mask uint32) error {
+	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
+	sets := [2]unix.CapUserData{{Effective: mask, Permitted: mask}}
+	err := confine.AllThreads(unix.SYS_CAPSET, uintptr(unsafe.Pointer(&header)), uintptr(unsafe.Pointer(&sets[0])), 0, 0)
 	if err != confine.ErrNoAllThreads {
 		return err
 	}
-	var none [2]unix.CapUserData
-	return unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0])
+	return unix.Capset(&header, &sets[0])
 }
 
 // landlock adds a second barrier where the kernel has one: no file that is not below the new root,

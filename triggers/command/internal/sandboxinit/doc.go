@@ -4,9 +4,11 @@
 //
 //   - protocol.go: what it exchanges with the node
 //   - init.go: its start, and running a job; leftovers.go, discarded.go: what a job leaves
-//   - rootdir.go, machine.go, home.go, network.go: building the sandbox; image.go: a container
+//   - rootdir.go, machine.go, home.go, network.go: building the sandbox
+//   - image.go, container*.go: a container; oneuser.go: one that lacks a range of IDs
 //   - confine.go, seccomp*.go: dropping its privileges; chown.go: owners in a user namespace
 //   - supervisor.go: the system calls that it answers; memory.go: the budget as the machine's memory
+//   - processes.go: what /proc says about processes
 //   - watched.go: the mounts by which the node notices refused writes and missing programs
 //   - residue.go: the check between two jobs; warm.go, warm.py: forking Python
 package sandboxinit

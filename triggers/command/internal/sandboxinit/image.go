@@ -19,13 +19,30 @@ import (
 type Image struct {
 	Tree    string // the machine's directory with the image's files
 	GID     int    // of the program
+	Groups  []int  // of the program; they need HasUsers
 	Volumes []Volume
 	Folders []string // those of the image's VOLUME
 
-	// IsForeign says that the node is root, and that Tree belongs to a user of its own. The user
-	// namespace has only that user, whom the init process has yet to become. It may not be able to
-	// reach Tree and Plan.Scratch, so it gets detached mounts of them as fdTree and fdScratch.
+	// IsForeign says that the node is root, and that its own user is not in the user namespace. The
+	// init process has yet to become a user of that, who may not be able to reach Tree and
+	// Plan.Scratch. So it gets detached mounts of them as fdTree and fdScratch.
 	IsForeign bool
+	// HasUsers says that the user namespace has a range of IDs, and that the init process is its
+	// root. Otherwise it has only the program's user and group; see oneuser.go.
+	HasUsers bool
+}
+
+// credential returns whom a program must become at its start, or nil.
+func (p *Plan) credential() *syscall.Credential {
+	if p.Image == nil || !p.Image.HasUsers {
+		return nil
+	}
+
+	user := &syscall.Credential{Uid: uint32(p.UID), Gid: uint32(p.Image.GID)}
+	for _, gid := range p.Image.Groups {
+		user.Groups = append(user.Groups, uint32(gid))
+	}
+	return user
 }
 
 // A Volume is a file or folder of the view at a path of the container.
@@ -48,9 +65,6 @@ const (
 	viewDir    = newRoot + "/view"
 )
 
-// cpuDir is all that a container has of /sys. Libraries size their pools by it.
-const cpuDir = "/sys/devices/system/cpu"
-
 // A volumeError is the fault of the function, and not of the node.
 type volumeError struct{ error }
 
@@ -58,9 +72,7 @@ type volumeError struct{ error }
 func buildContainer(p *Plan, lacks *Message) (view uint64, err error) {
 	b := newRootBuilder()
 	b.takeLayers(p)
-	if unix.Access(cpuDir, unix.F_OK) == nil {
-		b.detach(cpuDir, cpuDir, true, unix.MOUNT_ATTR_RDONLY|unix.MOUNT_ATTR_NODEV)
-	}
+	b.detachContainersOwn()
 
 	var fuse int
 	b.do("mount FUSE", func() (err error) {
@@ -69,8 +81,11 @@ func buildContainer(p *Plan, lacks *Message) (view uint64, err error) {
 	})
 	if p.Image.IsForeign {
 		b.do("change the user", func() error {
-			gid := p.Image.GID
-			return errors.Join(syscall.Setgroups(nil), syscall.Setresgid(gid, gid, gid), syscall.Setresuid(p.UID, p.UID, p.UID))
+			uid, gid := p.UID, p.Image.GID
+			if p.Image.HasUsers {
+				uid, gid = 0, 0
+			}
+			return errors.Join(syscall.Setgroups(nil), syscall.Setresgid(gid, gid, gid), syscall.Setresuid(uid, uid, uid))
 		})
 	}
 
@@ -156,7 +171,7 @@ func (b *rootBuilder) makeDirs(dirs ...string) {
 	}
 }
 
-// enterOverlay makes the overlay the root directory, with its /proc and /dev.
+// enterOverlay makes the overlay the root directory, with its /proc, /sys and /dev.
 func (b *rootBuilder) enterOverlay(p *Plan, upper string, lacks *Message) {
 	memory := -1
 	b.do("open the container's memory", func() (err error) {
@@ -164,18 +179,18 @@ func (b *rootBuilder) enterOverlay(p *Plan, upper string, lacks *Message) {
 		return err
 	})
 	defer unix.Close(memory)
-	b.detach("/dev/shm", path.Join(memoryDir, shmDir), true, unix.MOUNT_ATTR_NODEV)
+	b.detach("/dev", path.Join(memoryDir, "dev"), true, unix.MOUNT_ATTR_NODEV)
+	b.detach("/dev/shm", path.Join(memoryDir, shmDir), true, unix.MOUNT_ATTR_NODEV|unix.MOUNT_ATTR_NOEXEC)
 
 	b.mount("", "overlay", 0, fmt.Sprintf("lowerdir=%s,upperdir=%s/%s,workdir=%[2]s/work,userxattr", lowerDir, upper, UpperDir))
-	b.mountProcAndDev(p, lacks)
-	b.attach(Bind{Path: "/dev/shm"})
-	if _, ok := b.trees[cpuDir]; ok {
-		b.attach(Bind{Path: cpuDir})
-	}
-	b.closeMachine(p)
-	b.mount("/dev", "", remountReadOnly, "")
+	b.mountProc(p, lacks)
+	b.mountOutput()
+	b.mountSys()
+	b.mountContainerDev(p.Image)
+	b.maskPaths()
 
 	b.do("change the root directory", changeRoot)
+	b.do("pass /proc/sysvipc to the node", sendIPCLists)
 	b.do("pass /proc and the container's memory to the node", func() error { return sendDirs(memory) })
 }
 
@@ -261,7 +276,7 @@ func attachVolume(tree int, at string) error {
 
 	point, err := reach(at, isDir, maxLinks)
 	if err == unix.EXDEV {
-		return errors.New("a link there leads into /proc, /dev or another volume")
+		return errors.New("a link there leads into /proc, /sys, /dev or another volume")
 	}
 	if err != nil {
 		return err

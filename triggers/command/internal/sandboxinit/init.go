@@ -50,6 +50,7 @@ type runner struct {
 	pristine *residue // nil if it cannot be read
 	warm     warmStart
 	calls    supervisor
+	output   output // of a container
 	view     uint64 // its device
 }
 
@@ -97,6 +98,7 @@ func (r *runner) serve() bool {
 	result := r.traits
 	result.fail(r.run(fds[0], fds[1:], &result))
 	result.Done, result.CPU, result.Connecting = true, r.cpu(), r.calls.attemptToConnect(&r.plan.Network)
+	result.KeepsChangingUser = r.calls.keepsChangingUser.Load()
 	return result.send() == nil
 }
 
@@ -105,6 +107,7 @@ func (r *runner) run(file int, streams []int, result *Message) error {
 	var j Job
 	child, err := r.start(file, &j, streams, result)
 	CloseAll(streams) // so that the node notices when the program stops reading, and when it ends
+	defer r.output.finish()
 	if err != nil {
 		return err
 	}
@@ -133,6 +136,9 @@ func (r *runner) start(file int, j *Job, streams []int, result *Message) (child,
 		if err := j.findInImage(); err != nil {
 			return nil, err
 		}
+		if err := r.output.divert(streams); err != nil {
+			return nil, fmt.Errorf("open the container's output: %w", err)
+		}
 	}
 
 	earlier := r.warm.parent
@@ -146,11 +152,11 @@ func (r *runner) start(file int, j *Job, streams []int, result *Message) (child,
 	if r.warm.parent != nil {
 		return r.warm.parent, r.warm.parent.fork(j, streams)
 	}
-	pid, err := j.start(streams)
+	pid, err := j.start(streams, r.plan.credential())
 	return coldChild(pid), err
 }
 
-func (j *Job) start(streams []int) (pid int, err error) {
+func (j *Job) start(streams []int, user *syscall.Credential) (pid int, err error) {
 	if err := unix.Chdir(j.Dir); err != nil {
 		return 0, fmt.Errorf("enter the working directory %s: %w", j.Dir, err)
 	}
@@ -160,7 +166,7 @@ func (j *Job) start(streams []int) (pid int, err error) {
 	}
 
 	// With a process group of its own, the program can signal that without ending this process.
-	attr := &syscall.ProcAttr{Env: j.Env, Files: files, Sys: &syscall.SysProcAttr{Setpgid: true}}
+	attr := &syscall.ProcAttr{Env: j.Env, Files: files, Sys: &syscall.SysProcAttr{Setpgid: true, Credential: user}}
 	pid, err = withoutSpareThreads(func() (int, error) { return syscall.ForkExec(j.File, j.Args, attr) })
 	if err != nil {
 		return 0, fmt.Errorf("start %s: %w", j.File, err)

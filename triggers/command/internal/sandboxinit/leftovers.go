@@ -1,10 +1,8 @@
 package sandboxinit
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -99,7 +97,7 @@ func awaitLeftovers(c child, view uint64, awaitJobs bool) (killed Leftovers, err
 			}
 		}
 		if isKilled {
-			_ = unix.Kill(-1, unix.SIGKILL) // the rest of this PID namespace; it fails if that is gone
+			signalAll(unix.SIGKILL)
 		}
 	}
 }
@@ -121,26 +119,6 @@ func findLeftovers(spared int) (left Leftovers) {
 		}
 	}
 	return left
-}
-
-type process struct {
-	id, session int
-	name, state string
-}
-
-// readProcess parses a file as in proc_pid_stat(5). A name may have any character.
-func readProcess(file string) (p process, ok bool) {
-	data, err := os.ReadFile(file)
-	stat := string(data)
-	begin, end := strings.IndexByte(stat, '('), strings.LastIndexByte(stat, ')')
-	if err != nil || begin < 0 || end < begin {
-		return p, false
-	}
-
-	p.name = stat[begin+1 : end]
-	var parent, group int
-	_, err = fmt.Sscan(stat[:begin]+stat[end+1:], &p.id, &p.state, &parent, &group, &p.session)
-	return p, err == nil
 }
 
 // isViewWritten reports whether a process of the sandbox has a file of the view open for writing.

@@ -17,6 +17,9 @@ type Network struct {
 	Loopback  bool
 	Listeners []Listener
 	Hosts     string // lines for /etc/hosts
+	// SeemsConnected adds an address besides 127.0.0.1. If getaddrinfo(3) can list the addresses and
+	// finds no other, AI_ADDRCONFIG makes it refuse every name for IPv4.
+	SeemsConnected bool
 }
 
 // A Listener stands for a destination.
@@ -50,6 +53,10 @@ func (n *Network) build() (families []uint32, err error) {
 	hasIPv6 := len(addresses) > 0
 	if hasIPv6 {
 		families = append(families, unix.AF_INET6)
+	}
+
+	if n.SeemsConnected {
+		s.do("add an address", func() error { return addAddress(control, len(n.Listeners), [4]byte{127, 255, 255, 254}) })
 	}
 
 	added := map[[4]byte]bool{}

@@ -65,6 +65,8 @@ type Message struct {
 	Tree string `json:",omitempty"`
 	// If this is set, it carries the FUSE connection for all those trees.
 	Watched bool `json:",omitempty"`
+	// If this is set, it carries the files of /proc/sysvipc.
+	IPCLists bool `json:",omitempty"`
 
 	Done     bool               `json:",omitempty"`
 	Landlock bool               `json:",omitempty"` // it was in force
@@ -74,12 +76,13 @@ type Message struct {
 	Errno    syscall.Errno      `json:",omitempty"` // the cause of Error
 	Sandbox  bool               `json:",omitempty"` // the sandbox failed, not the start of the program
 
-	Connecting Attempt   `json:",omitempty"`
-	Discarded  Discarded `json:",omitzero"`
-	Killed     Leftovers `json:",omitzero"`
-	Cold       string    `json:",omitempty"` // why a script did not start warm
-	NewParent  int       `json:",omitempty"` // the ID of the warm parent, if this job has started it
-	Unwatched  string    `json:",omitempty"` // why Plan.WatchPrograms is not in force
+	Connecting        Attempt   `json:",omitempty"`
+	Discarded         Discarded `json:",omitzero"`
+	Killed            Leftovers `json:",omitzero"`
+	KeepsChangingUser bool      `json:",omitempty"` // see oneuser.go
+	Cold              string    `json:",omitempty"` // why a script did not start warm
+	NewParent         int       `json:",omitempty"` // the ID of the warm parent, if this job has started it
+	Unwatched         string    `json:",omitempty"` // why Plan.WatchPrograms is not in force
 
 	Clean bool          `json:",omitempty"` // the response to a scrub: nothing of the last job is left
 	CPU   time.Duration `json:",omitempty"` // of the sandbox so far, with Done and Clean

@@ -93,7 +93,9 @@ func buildRoot(p *Plan, lacks *Message) (view uint64, err error) {
 		b.detach("/tmp", p.Scratch, true, unix.MOUNT_ATTR_NODEV)
 	}
 	b.do("mount FUSE", func() error { return mountView(p.ExecView) })
-	b.mountProcAndDev(p, lacks)
+	b.mountProc(p, lacks)
+	b.mount("/dev", "tmpfs", unix.MS_NOEXEC, "size=1m,mode=755")
+	b.fillDev()
 	b.mountTmp(p)
 	b.makeWaysInTmp(p)
 	b.mount("/etc", "tmpfs", unix.MS_NOEXEC, "size=1m,mode=755")
@@ -157,8 +159,8 @@ func sendDirs(memory int) error {
 	return Message{}.send(proc, memory)
 }
 
-// mountProcAndDev leaves /dev writable.
-func (b *rootBuilder) mountProcAndDev(p *Plan, lacks *Message) {
+// mountProc leaves /proc read-only, so a program cannot undo its oom_score_adj.
+func (b *rootBuilder) mountProc(p *Plan, lacks *Message) {
 	b.mount("/proc", "proc", unix.MS_NOEXEC, "")
 	b.do("choose the process IDs", func() error {
 		if err := p.PIDStart.apply(newRoot + "/proc"); err != nil { // not every kernel has the file
@@ -166,14 +168,18 @@ func (b *rootBuilder) mountProcAndDev(p *Plan, lacks *Message) {
 		}
 		return nil
 	})
+	if p.Image != nil {
+		b.do("open the low ports", openLowPorts)
+	}
 	b.mount("/proc", "", unix.MS_REMOUNT|unix.MS_RDONLY|unix.MS_NOEXEC, "")
+}
 
-	b.mount("/dev", "tmpfs", unix.MS_NOEXEC, "size=1m,mode=755")
+func (b *rootBuilder) fillDev() {
 	for _, dev := range devices {
 		b.attach(Bind{Path: dev, File: true})
 	}
 	for name, target := range map[string]string{
-		"fd": "/proc/self/fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2",
+		"fd": "/proc/self/fd", "stdin": "/proc/self/fd/0", "stdout": "/proc/self/fd/1", "stderr": "/proc/self/fd/2",
 	} {
 		b.attach(Bind{Path: "/dev/" + name, Link: target})
 	}

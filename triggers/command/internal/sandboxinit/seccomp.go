@@ -12,7 +12,7 @@ import (
 // allowedCalls lists the system calls of ordinary programs. No other reaches the kernel. Except for
 // privilegedCalls, capset and ioprio_set, they fail with ENOSYS, as on an older kernel, for which
 // libraries have a fallback. That covers io_uring, splice, and memory that no process accounts for
-// (memfd and System V).
+// (memfd and System V). A container has more; see containercalls.go.
 var allowedCalls = []uint32{
 	// files
 	unix.SYS_READ, unix.SYS_WRITE, unix.SYS_READV, unix.SYS_WRITEV, unix.SYS_PREAD64, unix.SYS_PWRITE64,
@@ -78,38 +78,6 @@ var privilegedCalls = []uint32{
 // namespaceFlags are the flags of clone that create a namespace.
 const namespaceFlags = unix.CLONE_NEWNS | unix.CLONE_NEWCGROUP | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC |
 	unix.CLONE_NEWUSER | unix.CLONE_NEWPID | unix.CLONE_NEWNET
-
-// identityCalls change the IDs of a process.
-var identityCalls = []uint32{
-	unix.SYS_SETUID, unix.SYS_SETGID, unix.SYS_SETREUID, unix.SYS_SETREGID, unix.SYS_SETRESUID, unix.SYS_SETRESGID,
-	unix.SYS_SETGROUPS,
-}
-
-// containerRules precede the filter. A container has one user, so what an entry script does to get
-// to another succeeds, and changes nothing.
-func containerRules(p *Plan) (rules []bpf.Instruction) {
-	if p.Image == nil {
-		return nil
-	}
-
-	calls := slices.Clone(identityCalls)
-	for _, c := range chownCalls {
-		calls = append(calls, c.number)
-	}
-	for _, call := range calls {
-		rules = append(rules, bpf.JumpIf{Cond: bpf.JumpEqual, Val: call, SkipFalse: 1}, bpf.RetConstant{Val: unix.SECCOMP_RET_ERRNO})
-	}
-
-	// su, sudo and usermod abort unless the kernel seems to have no audit.
-	return append(rules,
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.SYS_SOCKET, SkipFalse: 6},
-		confine.LoadArgument(0),
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.AF_NETLINK, SkipFalse: 3},
-		confine.LoadArgument(2),
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.NETLINK_AUDIT, SkipFalse: 1},
-		bpf.RetConstant{Val: unix.SECCOMP_RET_ERRNO | uint32(unix.EPROTONOSUPPORT)},
-		confine.LoadNumber())
-}
 
 // filter returns the seccomp program. It allows Unix sockets, and TCP and UDP in the families of
 // the sandbox's network. If it is supervised, it passes on the calls for other internet sockets.

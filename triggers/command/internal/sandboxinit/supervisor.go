@@ -14,26 +14,28 @@ import (
 // seccomp_unotify(2). A call that waits for it can meet EINTR, so only those are passed that would
 // fail anyway, and those that programs make at their start.
 type supervisor struct {
-	families         []uint32 // see Network.build
-	isListening      bool
-	listener         int
-	memory           atomic.Int64 // see Job.Memory
-	hasRefusedSocket atomic.Bool  // until the next call of attemptToConnect
+	families          []uint32 // see Network.build
+	isListening       bool
+	listener          int
+	memory            atomic.Int64 // see Job.Memory
+	changes           userChanges  // see oneuser.go; only serve uses it
+	keepsChangingUser atomic.Bool
+	hasRefusedSocket  atomic.Bool // until the next call of attemptToConnect
 }
 
 // install installs the filter on the calling thread. Linux allows a thread one listener, so below
 // another, as on WSL 2, the kernel answers those calls by itself.
 func (s *supervisor) install(p *Plan) error {
-	first := containerRules(p)
+	first := containerRules(p, true)
 	if p.UserNS && p.Image == nil {
 		first = chownRules(uint32(p.UID))
 	}
 
 	listener, err := confine.Listen(slices.Concat(first, memoryRules, filter(s.families, true)))
 	if err != nil {
-		return confine.Seccomp(slices.Concat(containerRules(p), filter(s.families, false)), 0)
+		return confine.Seccomp(slices.Concat(containerRules(p, false), filter(s.families, false)), 0)
 	}
-	s.isListening, s.listener = true, listener
+	s.isListening, s.listener, s.changes = true, listener, userChanges{}
 	go s.serve()
 	return nil
 }
@@ -80,6 +82,9 @@ func (s *supervisor) handle(n *notification) response {
 	case unix.SYS_SOCKET:
 		s.hasRefusedSocket.Store(true)
 		return failWith(socketError(s.families, uint32(n.args[0])))
+	case unix.SYS_SETUID, unix.SYS_SETREUID, unix.SYS_SETRESUID:
+		s.changeUser(n)
+		return response{}
 	case unix.SYS_SYSINFO:
 		if s.reportMemory(n) {
 			return response{}

@@ -136,7 +136,7 @@ func (w *warmStart) startParent(j *Job) error {
 	start := *j
 	start.Args = slices.Concat(j.Args[:options], program, j.Args[options:j.Script+1])
 	w.parent = &parent{socket: pair[0]}
-	w.parent.pid, err = start.start([]int{0, output[1], output[1], pair[1]})
+	w.parent.pid, err = start.start([]int{0, output[1], output[1], pair[1]}, nil)
 	return err
 }
 
