@@ -118,6 +118,8 @@ func TestContainer(t *testing.T) {
 	c.part("has Docker's defaults", testDefaults)
 	c.part("cannot reach the machine", testConfinement)
 	c.part("has users", testUsers)
+	c.part("ends with its command", testEnd)
+	c.part("does not commit half a result", testHalfResult)
 	c.part("counts memory without a name", testUnnamedMemory)
 }
 
@@ -197,6 +199,18 @@ func testUsers(t *testing.T, c *containerWorld) {
 
 	// Each user stays below its own limit.
 	c.failsWith(act("crowd", fmt.Sprint(maxTasks()/2)), "users together")
+}
+
+func testEnd(t *testing.T, c *containerWorld) {
+	c.prints(shell(`mkfifo /tmp/f; tee run.log </tmp/f >/dev/null & exec >/tmp/f; sleep 1000 & echo started`), "")
+	c.prints(shell(`exec 3>busy; (self act burn; echo whole >&3) &`), "")
+	if log, busy := c.Read("/out/run.log"), c.Read("/out/busy"); log != "started\n" || busy != "whole\n" {
+		t.Errorf("the log is %q, and the result of the child %q", log, busy)
+	}
+}
+
+func testHalfResult(t *testing.T, c *containerWorld) {
+	c.failsWith(shell(`exec >half; echo one; (sleep 1000; echo two) &`), `"/out/half" open`)
 }
 
 func testUnnamedMemory(t *testing.T, c *containerWorld) {

@@ -46,3 +46,8 @@ func errKilled(l sandboxinit.Leftovers) error {
 	return fmt.Errorf("its job %s in the background was killed, so a result may be missing; "+
 		"end the script with `wait`, or kill the job there", someOf(l.Jobs, len(l.Jobs)))
 }
+
+func errUnfinished(file string) error {
+	return fmt.Errorf("it has ended while a process in the background waited with %q open, so that file may be incomplete; "+
+		"let the command wait for that process or stop it, or end the name in .log if the file is a log", file)
+}

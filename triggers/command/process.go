@@ -107,6 +107,8 @@ func (p *Process) Wait() (wake.Exit, error) {
 		return exit, errors.New("the sandbox was killed, perhaps because the machine ran out of memory")
 	case p.result.KeepsChangingUser:
 		return exit, errKeepsChangingUser
+	case exit.Code == 0 && p.result.Killed.Unfinished != "":
+		return exit, errUnfinished(p.result.Killed.Unfinished)
 	case p.job.AwaitJobs && exit.Code == 0 && p.result.Killed.Jobs != nil:
 		return exit, errKilled(p.result.Killed)
 	case exit.Code == 0 && p.complaints.err != nil:

@@ -112,7 +112,10 @@ func (r *runner) run(file int, streams []int, result *Message) error {
 		return err
 	}
 
-	if result.Status, err = child.wait(); err == nil {
+	result.Status, err = child.wait()
+	if err == nil && r.plan.Image != nil {
+		result.Killed, err = endContainer(child, r.view)
+	} else if err == nil {
 		result.Killed, err = awaitLeftovers(child, r.view, j.AwaitJobs && result.Status == 0)
 	}
 	if err != nil {

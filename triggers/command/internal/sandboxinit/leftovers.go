@@ -27,6 +27,8 @@ const (
 type Leftovers struct {
 	Jobs    []string `json:",omitempty"`
 	Servers []string `json:",omitempty"`
+	// Unfinished is a result that one of them was writing in a container; see containerend.go.
+	Unfinished string `json:",omitempty"`
 }
 
 // A child is the process of a job, as the init process sees it.
@@ -85,7 +87,7 @@ func awaitLeftovers(c child, view uint64, awaitJobs bool) (killed Leftovers, err
 		if alone, err := c.isAlone(leftoverPoll); alone || err != nil {
 			return killed, err
 		}
-		if isViewWritten(view) {
+		if len(writtenFiles(view)) > 0 {
 			lastWriter = time.Now()
 		}
 
@@ -121,9 +123,10 @@ func findLeftovers(spared int) (left Leftovers) {
 	return left
 }
 
-// isViewWritten reports whether a process of the sandbox has a file of the view open for writing.
+// writtenFiles returns the descriptors in /proc by which files of the view are open for writing.
 // It skips the processes and descriptors that end meanwhile.
-func isViewWritten(view uint64) bool {
+func writtenFiles(view uint64) map[string]unix.Stat_t {
+	files := map[string]unix.Stat_t{}
 	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/*") // the pattern is valid
 	for _, name := range descriptors {
 		link, err := os.Lstat(name) // its mode shows how the file is open
@@ -132,8 +135,8 @@ func isViewWritten(view uint64) bool {
 		}
 		var file unix.Stat_t
 		if unix.Stat(name, &file) == nil && file.Dev == view {
-			return true
+			files[name] = file
 		}
 	}
-	return false
+	return files
 }
