@@ -120,6 +120,7 @@ func TestContainer(t *testing.T) {
 	c.part("has users", testUsers)
 	c.part("ends with its command", testEnd)
 	c.part("does not commit half a result", testHalfResult)
+	c.part("judges a volume at the end", testTransients)
 	c.part("counts memory without a name", testUnnamedMemory)
 }
 
@@ -213,6 +214,21 @@ func testHalfResult(t *testing.T, c *containerWorld) {
 	c.failsWith(shell(`exec >half; echo one; (sleep 1000; echo two) &`), `"/out/half" open`)
 }
 
+func testTransients(t *testing.T, c *containerWorld) {
+	c.prints(shell(`ln -s /in/a l; mkdir d; ln -s ../l d/up; cat d/up; ! rmdir d 2>/dev/null
+		mv d e; ls e; rm -r e; mv l old; cat old; ln -sf /etc/group old; echo new >n; mv n old
+		mkfifo pipe; echo piped >pipe & cat pipe; self act bind socket; ls`), "input\nup\ninput\npiped\nold\npipe\nsocket\n")
+	if left, err := c.Host.ReadDir("/out", "", 10); err != nil || len(left) != 1 || c.Read("/out/old") != "new\n" {
+		t.Errorf("the volume has %+v, %v", left, err)
+	}
+
+	c.failsWith(shell(`mkdir d; ln -s /in/a d/left`), `symbolic link "/out/d/left"`)
+	if _, err := c.Host.Stat("/out/d/left", false); err == nil {
+		t.Error("the link has reached wakefs")
+	}
+	c.refused(c.in(shell(`ln -s /in/a staged; exit 1`))) // the exit code is the error
+}
+
 func testUnnamedMemory(t *testing.T, c *containerWorld) {
 	for _, kind := range []string{"memfd", "segment"} {
 		spec := c.in(act("hoard", kind))
@@ -236,6 +252,7 @@ const hoardSize = 128 << 20
 
 func init() {
 	actions["defaults"], actions["guards"], actions["hoard"], actions["crowd"] = checkDefaults, checkGuards, hoard, crowd
+	actions["bind"] = func(a []string) error { return second(net.Listen("unix", a[0])) }
 	actions["segment"] = func(a []string) error {
 		var key int
 		_, err := fmt.Sscan(a[0], &key)

@@ -267,6 +267,9 @@ func (p *Process) finishView() {
 	p.view.call.Lock.Lock()
 	p.view.finish()
 	d := p.view.differences()
+	if p.result.Done && p.result.Status == 0 { // a command that fails leaves its temporary links
+		d.links = append(d.links, p.view.leftLinks()...)
+	}
 	_ = p.view.abort(cmp.Or(p.view.checkRefused(p.machine.takeRefused()), p.view.checkWithheld(d), p.view.checkMachine(d)))
 	p.loss, p.madeNothing = p.view.findLoss(d), p.view.madeNothing()
 	p.notes = d.notes(p.view.typed != nil, p.result.Done && p.result.Status == 0 && !p.view.failed)

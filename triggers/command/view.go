@@ -70,7 +70,7 @@ type node struct {
 	missing    bool       // a directory on the way that the Host may not have yet
 	mountPoint bool       // it belongs to the sandbox, not to the Host
 	target     string     // of a symbolic link that belongs to the sandbox
-	special    uint32     // the type bits of such a socket or pipe, or 0
+	special    uint32     // the type bits of a transient file, or 0
 	owner      fuse.Owner // as the program sees it; see showOwner
 
 	standsFor string // its path, if its names do not give that; see aboveDir and volumes.go

@@ -270,7 +270,7 @@ func (v *view) FsyncDir(<-chan struct{}, *fuse.FsyncIn) fuse.Status { return fus
 // SetAttr ignores access times, and leaves owners and special bits to noteChosen.
 func (v *view) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
 	n := v.node(in.NodeId)
-	if n.special != 0 { // no other user can reach it
+	if n.isTransient() { // no other user can reach it
 		v.fillAttr(n, &out.Attr)
 		return fuse.OK
 	}

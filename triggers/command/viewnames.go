@@ -136,7 +136,11 @@ func (v *view) Mkdir(_ <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse
 // Symlink creates only links that stay within what the program sees. They belong to the function's
 // owner, so functions would follow them anywhere.
 func (v *view) Symlink(_ <-chan struct{}, h *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
-	if !v.node(h.NodeId).visible || path.IsAbs(target) || slices.Contains(strings.Split(target, "/"), "..") {
+	mayLeadOut := path.IsAbs(target) || slices.Contains(strings.Split(target, "/"), "..")
+	if mayLeadOut && v.hasTransients(v.node(h.NodeId)) {
+		return v.addTransient(h, name, unix.S_IFLNK|0o777, target, out)
+	}
+	if mayLeadOut || !v.node(h.NodeId).visible {
 		record(&v.misses.links, v.node(h.NodeId).below(name))
 		v.noteRefused(v.node(h.NodeId).below(name))
 		return fuse.EPERM
@@ -221,9 +225,12 @@ func (v *view) mayRemove(dir *node, name string) (*node, error) {
 
 func (v *view) Unlink(_ <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
 	dir := v.node(h.NodeId)
-	if n := dir.children[name]; n != nil && n.special != 0 {
+	if dir.children[name].isTransient() {
 		dir.remove(name)
 		return fuse.OK
+	}
+	if v.typed.isInImage() && dir.children[name].holdsTransient() {
+		return fuse.Status(unix.ENOTEMPTY)
 	}
 
 	n, err := v.mayRemove(dir, name)
@@ -254,8 +261,15 @@ func (v *view) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newName str
 		return fuse.EINVAL
 	}
 	from, to := v.node(in.NodeId), v.node(in.Newdir)
-	if crossesWork(from.below(oldName), to.below(newName)) {
+	switch {
+	case crossesWork(from.below(oldName), to.below(newName)):
 		return fuse.EXDEV
+	case from.children[oldName].isTransient():
+		return v.renameTransient(in, oldName, newName)
+	case to.children[newName].isTransient():
+		return v.replaceTransient(in, oldName, newName)
+	case to.children[newName].holdsTransient():
+		return fuse.Status(unix.ENOTEMPTY)
 	}
 
 	n, err := v.mayRemove(from, oldName)
