@@ -228,7 +228,7 @@ kubernetes: deps build csi bin/kubernetes/bin/kubelet ## the manifests on a real
 IMAGES ?= /var/cache/wakefs-images
 
 .PHONY: images
-images: deps build ## commands in ten container images, compared with podman; needs root and micromamba
+images: deps build ## commands in 14 container images, compared with podman; needs root and micromamba
 	@./.ci/deps containers fuse3
 	./.ci/build-images $(IMAGES)
 	$(PLAIN_NODES) WAKEFS_IMAGES=$(abspath $(IMAGES)) ./.ci/with-fuse 666 $(GO) test -v -timeout 1h $(call tagged,images)

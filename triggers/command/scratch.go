@@ -199,5 +199,5 @@ func (s *scratch) mayHold(file string) bool {
 		return strings.HasPrefix(file, "/tmp/")
 	}
 	isInVolume := slices.ContainsFunc(s.container.Volumes, func(v sandboxinit.Volume) bool { return script.Within(file, v.Path) })
-	return filepath.IsAbs(file) && !isInVolume && !script.Within(file, "/dev")
+	return filepath.IsAbs(file) && !isInVolume && !script.Within(file, "/dev") && !isMemoryFile(file)
 }

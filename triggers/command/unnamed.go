@@ -36,13 +36,16 @@ func (s *sampler) measureUnnamed(pids []string) int64 {
 	return u.bytes
 }
 
+// isMemoryFile takes the target of a descriptor's link in /proc.
+func isMemoryFile(target string) bool { return strings.HasPrefix(target, "/memfd:") }
+
 func (s *sampler) memoryFiles(pids []string) (bytes int64) {
 	seen := map[uint64]bool{}
 	for _, pid := range pids {
 		for _, fd := range s.numbered(pid + "/fd") {
 			// A stat of a file in the view could wait for the function's Host.
 			n, _ := unix.Readlinkat(s.proc, pid+"/fd/"+fd, s.buf[:])
-			if !strings.HasPrefix(string(s.buf[:max(n, 0)]), "/memfd:") {
+			if !isMemoryFile(string(s.buf[:max(n, 0)])) {
 				continue
 			}
 

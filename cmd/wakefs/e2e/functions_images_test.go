@@ -23,6 +23,7 @@ func toolImage(t *testing.T, edition string, more ...imagetest.Files) string {
 		"/link":          {Link: "/srv/behind"},
 		"/machine":       {Link: "/proc/self/root"},
 		"/usr/doc/a":     {Text: "the image's\n"},
+		"/opt/":          {Owner: 1234},
 		"/tmp/":          {Mode: 0o1777},
 	}
 	files.AddPrograms(t, "bash", "cat", "chown", "head", "ls", "mkdir", "mv", "rm")
@@ -141,17 +142,17 @@ func TestContainerCases(t *testing.T) {
 		{name: "user", script: `echo $UID $GROUPS $HOME $PWD; while read k v; do [ $k != CapEff: ] || echo $v; done </proc/self/status`,
 			prints: "1234 77 /home/app /data\n0000000000000000\n"},
 		// The pattern leaves out the libraries that the image has in /usr/lib.
-		{name: "nothing of the machine", flags: "--env A=b --workdir /new", script: `echo $A $PWD $TZ $LANG; ls /sys; ls -d /usr/[!l]*`,
-			prints: "b /new\ndevices\n/usr/doc\n"},
-		{name: "the root is writable", script: `rm -r /usr/doc; mkdir /usr/doc; ls /usr/doc; chown 5:5 /usr/doc; echo ok`, prints: "ok\n"},
-		{name: "on scratch space", flags: "--budget scratch=1GiB,memory=64MiB",
+		{name: "nothing of the machine", flags: "--env A=b --workdir /new", script: `echo $A $PWD $TZ $LANG; ls /sys/class/net; ls -d /usr/[!l]*`,
+			prints: "b /new\nlo\n/usr/doc\n"},
+		{name: "the root is writable", flags: "--user 0", script: `rm -r /usr/doc; mkdir /usr/doc; ls /usr/doc; chown 5:5 /usr/doc; echo ok`, prints: "ok\n"},
+		{name: "on scratch space", flags: "--user 0:0 --budget scratch=1GiB,memory=64MiB",
 			script: `head -c 100M /dev/zero >/big; rm -r /usr/doc; mkdir /usr/doc; echo ok`, prints: "ok\n"},
 		{name: "volumes", flags: "--volume {dir}:/tmp --volume {dir}:/link --volume {dir}:/usr/doc --volume /conf/x.yml:/etc/x.yml:ro",
 			script: `cat /tmp/a /srv/behind/a /usr/doc/a /etc/x.yml`, prints: "aaasetting\n"},
 		{name: "read-only", flags: "--volume {dir}:/data:ro,z --volume {dir}:{dir}", script: `rm a || ls`, prints: "a\n"},
 
 		{name: "moved away", flags: "--volume {dir}:/data", script: `mv a /opt/`, log: `to "/opt/a", which is discarded`},
-		{name: "a file without a name on scratch space", flags: "--budget scratch=8MiB",
+		{name: "a file without a name on scratch space", flags: "-u 0 --budget scratch=8MiB",
 			script: `exec 3>/big; rm /big; head -c 20M /dev/zero >&3; read -t 600 <> <(:)`, log: "scratch budget of 8MiB exceeded"},
 		{name: "a link out of the image", flags: "--volume {dir}:/machine/x", script: `true`, log: "cannot mount"},
 		{name: "a link out of the view", flags: "--volume /escape:/data:ro", script: `cat passwd`, log: "cannot give the container"},
@@ -189,7 +190,7 @@ func TestContainerCases(t *testing.T) {
 func TestContainerWithoutScratch(t *testing.T) {
 	n := startNode(t)
 	n.write("images/tool.tar", toolImage(t, "one"))
-	n.inFolder(`wakefs function new fill --image mnt/images/tool.tar --in /in --budget memory=64MiB \
+	n.inFolder(`wakefs function new fill --image mnt/images/tool.tar --in /in --user 0 --budget memory=64MiB \
 		--entrypoint bash -- -c 'head -c 100M /dev/zero >/big; true'`)
 	installed := n.typed("wakefs function install ./fill --allow --yes 2>&1")
 	n.write("in/a", "a")
@@ -221,6 +222,7 @@ func TestImageRefusals(t *testing.T) {
 		"--image mnt/images/shell.tar -- 'cat {file}'":             "  -- 'sort <",
 		"--image mnt/images/shell.tar -- sh -c 'cat $1' sh {file}": "leave out sh -c",
 		tool + "--rm":                                              "a container is always removed",
+		tool + "--user 'a b'":                                      "is not a user of an image",
 		tool + "--warm":                                            "--warm does not go with --image",
 		tool + "--with models":                                     "--with does not go with --image",
 		tool + "--volume $PWD/models:/models":                      "is not in wakefs",

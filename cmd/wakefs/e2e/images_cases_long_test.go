@@ -70,6 +70,29 @@ func twinCases(t *testing.T) []twinCase {
 			volumes: split("{dir}:/data {out}:/results"), args: split("{name} -o /results/{stem}.html"),
 			results: []string{"out/12:30 h/a.html"},
 		},
+		{name: "Java", image: "java", file: "a.txt", text: words, args: split("{file} {out}/report"), results: split("out/report")},
+		{name: "Node.js", image: "node", file: "a.txt", text: words, args: split("{file} {out}/report"), results: split("out/report")},
+		{
+			name: "LibreOffice", image: "libreoffice", file: "a.txt", text: words, volumes: split("{dir}:/data"),
+			args: split("--convert-to pdf --outdir {out} /data/{name}"), results: split("out/a.pdf"), dated: "out/a.pdf",
+		},
+		{
+			name: "Chromium", image: "chromium", file: "a.html", text: "<h1>A page</h1><script>document.write(6 * 7)</script>",
+			args: split("--screenshot={out}/{stem}.png file://{file}"), results: split("out/a.png"),
+		},
+		{
+			name: "another user", image: "users", file: "a.txt", text: words, options: split("--user app:games --entrypoint sh"),
+			args: []string{"-c", `{ id; echo $HOME; } >"$0"/report`, "{out}"}, results: split("out/report"),
+		},
+		{
+			name: "an entry script that starts itself as another user", image: "users", file: "job.sh", needsUsers: true,
+			text:    `[ "$(id -u)" != 0 ] || exec gosu app sh "$0" "$@"; { id; touch ~/own /etc/theirs; true; } >"$1/report" 2>&1`,
+			options: split("--entrypoint sh"), args: split("{file} {out}"), results: split("out/report"),
+		},
+		{
+			name: "the probe", image: "users", file: "job.sh", text: "{ " + twinProbe + "\n} 2>&1 | cat >\"$1/report\"\n",
+			options: split("--entrypoint sh"), args: split("{file} {out}"), results: split("out/report"), probed: "out/report",
+		},
 		{name: "a command that fails", image: "musl", file: "a.txt", text: words, args: split("/absent {out}/lines"), fails: true},
 	}
 
@@ -115,6 +138,9 @@ var twinScripts = []struct{ name, image, volumes, text string }{
 		rm -r /usr/share/doc/bash && mkdir /usr/share/doc/bash && ls /usr/share/doc/bash
 		touch /tmp/f && chown games:games /tmp/f && tar -C /tmp --owner 1234 -cf /tmp/f.tar f && tar -C /var/tmp -xvf /tmp/f.tar`},
 	{"the next call has none of them", "users", "", `ls /etc/new /top /tmp; cat /etc/issue; ls /usr/share/doc/bash`},
+	{"links and pipes for a while", "users", "{dir}:/data", `
+		ln -s "$0" /data/staged; mkfifo /data/pipe; head -1 /data/staged >/data/pipe & cat /data/pipe; rm /data/staged /data/pipe`},
+	{"a server with a log", "users", "", `sleep 1000 >"$1/server.log" 2>&1 & sleep 1; echo ended`},
 	{"loopback", "users", "", `getent hosts 127.0.0.1 | grep -c localhost; perl -MIO::Socket::INET -e '
 		$s = IO::Socket::INET->new(Listen => 1, LocalAddr => "localhost") or die $!;
 		IO::Socket::INET->new("localhost:" . $s->sockport) or die $!; print "connected\n"'`},

@@ -47,7 +47,10 @@ func TestImagesAgainstPodman(t *testing.T) {
 			}
 
 			for _, side := range sides {
-				t.Run("node of "+side.user, func(t *testing.T) { compareVolumes(t, c, side.run(t, c), want) })
+				if c.needsUsers && side.user != "root" {
+					continue
+				}
+				t.Run("node of "+side.user, func(t *testing.T) { compareVolumes(t, c, side.user, side.run(t, c), want) })
 			}
 		})
 	}
@@ -63,9 +66,11 @@ type twinCase struct {
 	file, text string            // arrives in the folder in
 	others     map[string]string // are there before, by their paths in the case's folder
 
-	results []string // paths that podman must have written
-	dated   string   // a result that differs each time, so only its first bytes are compared
-	fails   bool
+	results    []string // paths that podman must have written
+	dated      string   // a result that differs each time, so only its first bytes are compared
+	fails      bool
+	probed     string // a result with the report of twinProbe
+	needsUsers bool   // so only the node of root runs it
 
 	folder string
 }
@@ -154,13 +159,16 @@ func (u twinUser) read(t *testing.T, dir string) map[string]twinFile {
 	}
 }
 
-func compareVolumes(t *testing.T, c twinCase, got, want map[string]twinFile) {
+func compareVolumes(t *testing.T, c twinCase, user string, got, want map[string]twinFile) {
 	all := maps.Clone(want)
 	maps.Copy(all, got)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		ours, theirs := got[name], want[name]
 		if name == c.dated {
 			ours.text, theirs.text = fmt.Sprintf("%.8s", ours.text), fmt.Sprintf("%.8s", theirs.text)
+		}
+		if name == c.probed {
+			ours, theirs = withoutDeviations(t, ours, user), withoutDeviations(t, theirs, user)
 		}
 
 		switch {
@@ -170,7 +178,7 @@ func compareVolumes(t *testing.T, c twinCase, got, want map[string]twinFile) {
 		case strings.Contains(ours.text+theirs.text, "\x00"):
 			t.Errorf("%s differs: %d bytes in wakefs, and %d under podman", name, len(ours.text), len(theirs.text))
 		default:
-			t.Errorf("%s differs:\n%.3000s", name, udiff.Unified("podman", "wakefs", theirs.text, ours.text))
+			t.Errorf("%s differs:\n%.6000s", name, udiff.Unified("podman", "wakefs", theirs.text, ours.text))
 		}
 	}
 }
@@ -213,7 +221,8 @@ func (p *podmanSide) run(t *testing.T, c twinCase) map[string]twinFile {
 	p.do(t, nil, "chown", "-R", "nobody:nogroup", p.dir+c.folder)
 
 	// The function's folders are at their own paths too.
-	args := []string{"run", "--rm", "--pull=never", "--network", "none"}
+	// Docker gives three capabilities more than podman.
+	args := []string{"run", "--rm", "--pull=never", "--network", "none", "--cap-add", "AUDIT_WRITE,MKNOD,NET_RAW"}
 	for _, volume := range append([]string{"CASE/in:CASE/in", "CASE/out:CASE/out"}, c.volumes...) {
 		parts := strings.Split(volume, ":")
 		mount := fmt.Sprintf("type=bind,source=%s,target=%s", p.dir+fill(parts[0]), fill(parts[1]))
