@@ -120,7 +120,7 @@ func adjustForImage(sys *syscall.SysProcAttr, i *sandboxinit.Image) {
 var errKeepsChangingUser = errors.New("it keeps starting itself as another user, and a container has only one unless wakefs " +
 	"runs as root; to start it as that user, " + repeatNew + " --user NAME")
 
-// checkTasks limits a container's processes and threads, which RLIMIT_NPROC does only for each user.
+// checkTasks limits a container's processes and threads. RLIMIT_NPROC counts each user apart.
 func (p *Process) checkTasks(tasks uint64) {
 	if limit := 2 * p.plan.Tasks; p.plan.Image != nil && tasks > limit {
 		p.fail(fmt.Errorf("its users together have more than %d processes and threads; let it start fewer", limit))

@@ -74,7 +74,8 @@ func parseID(id, name string) (int, error) {
 func readAccounts(root, file string) (accounts [][]string) {
 	const most = 20_000
 	for line := range strings.Lines(readWithin(root, file)) {
-		if line = strings.TrimSpace(line); line != "" && len(accounts) < most {
+		line = strings.TrimSpace(line)
+		if line != "" && len(accounts) < most {
 			accounts = append(accounts, strings.SplitN(line+strings.Repeat(":", fieldCount), ":", fieldCount+1))
 		}
 	}

@@ -78,7 +78,14 @@ func (b *rootBuilder) mountContainerDev(i *Image) {
 	b.attach(Bind{Path: "/dev/core", Link: "/proc/kcore"})
 
 	b.makeDirs(newRoot+"/dev/pts", newRoot+"/dev/mqueue")
-	b.mount("/dev/mqueue", "mqueue", unix.MS_NOEXEC, "")
+	b.do("mount /dev/mqueue", func() error {
+		err := unix.Mount("mqueue", newRoot+"/dev/mqueue", "mqueue", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "")
+		if err == unix.ENODEV { // the kernel has no such queues
+			return nil
+		}
+		return err
+	})
+
 	options := "newinstance,ptmxmode=0666,mode=0620,max=256" // all containers share 3,072
 	if i.HasUsers {
 		options += ",gid=5"

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Programs in images log to /proc/1/fd/1 and /proc/1/fd/2. The real ones must stay closed, since the
-// right to open them would also open the memory of the init process. So two named pipes cover them.
-// These are the command's own output too, and the init process copies them to the node.
+// Programs in images log to /proc/1/fd/1 and /proc/1/fd/2. The real ones must stay closed, since
+// the right to open them would also open the memory of the init process. So two named pipes cover
+// them. These are the command's own output too, and the init process copies them to the node.
 
 const outputDir = "/proc/1/fd"
 

@@ -7,7 +7,7 @@
 //   - rootdir.go, machine.go, home.go, network.go: building the sandbox
 //   - image.go, container*.go: a container; oneuser.go: one that lacks a range of IDs
 //   - confine.go, seccomp*.go: dropping its privileges; chown.go: owners in a user namespace
-//   - supervisor.go: the system calls that it answers; memory.go: the budget as the machine's memory
+//   - supervisor.go: the system calls that it answers; memory.go: the budget in sysinfo(2)
 //   - processes.go: what /proc says about processes
 //   - watched.go: the mounts by which the node notices refused writes and missing programs
 //   - residue.go: the check between two jobs; warm.go, warm.py: forking Python

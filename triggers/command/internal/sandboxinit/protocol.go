@@ -81,7 +81,7 @@ type Message struct {
 	Killed            Leftovers `json:",omitzero"`
 	KeepsChangingUser bool      `json:",omitempty"` // see oneuser.go
 	Cold              string    `json:",omitempty"` // why a script did not start warm
-	NewParent         int       `json:",omitempty"` // the ID of the warm parent, if this job has started it
+	NewParent         int       `json:",omitempty"` // the warm parent, if this job has started it
 	Unwatched         string    `json:",omitempty"` // why Plan.WatchPrograms is not in force
 
 	Clean bool          `json:",omitempty"` // the response to a scrub: nothing of the last job is left
