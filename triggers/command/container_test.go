@@ -182,7 +182,7 @@ func testUsers(t *testing.T, c *containerWorld) {
 	c.prints(as("app", shell("enter")), "1000\n")
 	// Neither is a loop: the programs do not start each other.
 	c.prints(shell(`for i in 1 2 3 4 5 6 7 8 9 10 11 12; do setpriv --reuid app sleep 0; done`), "")
-	c.failsWith(as("absent", shell("true")), `lacks "absent"`)
+	c.failsWith(as("absent", shell("true")), `names "absent"`)
 	if ImageOwner() != image.FirstID {
 		c.failsWith(shell("enter"), "--user")
 		return

@@ -62,7 +62,7 @@ func userOf(root, text string) (u User, err error) {
 func parseID(id, name string) (int, error) {
 	n, err := strconv.ParseUint(cmp.Or(id, name), 10, 31)
 	if err != nil {
-		return 0, faultf("the image's /etc/passwd or /etc/group lacks %q; correct the image's USER, or --user", name)
+		return 0, faultf("--user or the image's USER names %q, which its /etc/passwd or /etc/group lacks; correct that name", name)
 	}
 	if n >= IDCount {
 		return 0, faultf("the ID of %q is not below %d; correct the image's USER, or --user", name, IDCount)
