@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/triggers/command/image"
@@ -50,6 +51,7 @@ type Spec struct {
 	File      string // of the program; empty if the node decides
 	NodePaths []string
 	Image     string // the digest of the image that has the program, or ""
+	User      string // replaces the image's USER, unless it is empty
 }
 
 // A Call is the function that a program runs for.
@@ -161,7 +163,7 @@ func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*P
 		t.arrange(spec, l.Policy)
 		t.adjust(spec, j, &wanted)
 	}
-	j.Env = environment(append(j.Env, spec.Env...), wanted.home, call.Limits.Memory)
+	j.Env = environment(append(j.Env, spec.Env...), wanted.home)
 	if t != nil && len(spec.From) > 0 {
 		j.Env = withPythonGuard(j.Env)
 	}
@@ -187,6 +189,7 @@ func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*P
 }
 
 func newProcess(j *sandboxinit.Job, spec *Spec, call Call) *Process {
+	j.Memory = call.Limits.Memory
 	return &Process{job: j, limits: call.Limits, scratchLimit: spec.Scratch, done: make(chan struct{}), endTurn: func() {}}
 }
 
@@ -235,10 +238,11 @@ func (p *Process) begin(l *Launcher, spec *Spec, call Call, t *typed) error {
 	if call.Host != nil { // a trial of the sandbox has none
 		call.Host.BeginProgram(spec.State, spec.From)
 	}
-	p.view = newView(call, scope, spec, t, uint32(p.plan.UID), p.plan.Binds, p.fail)
+	owner := fuse.Owner{Uid: uint32(p.plan.UID), Gid: uint32(p.plan.UID)}
 	if p.plan.Image != nil {
-		p.view.owner.Gid = uint32(p.plan.Image.GID)
+		owner.Gid = uint32(p.plan.Image.GID)
 	}
+	p.view = newView(call, scope, spec, t, owner, p.plan.Binds, p.fail)
 	p.hasDirs = make(chan struct{})
 	p.view.mayHoldLock, p.view.procLink = p.mayHoldLock, p.procLink
 
@@ -276,7 +280,7 @@ func (p *Process) sendJob(spec *Spec) error {
 }
 
 // The user IDs of programs. A node that runs as root picks one of uidCount from firstUID on, which
-// follow those of workers.
+// follow those of workers, and precede image.FirstID.
 const (
 	firstUID     = 2_001_000_000
 	uidCount     = 1_000_000
@@ -292,29 +296,34 @@ func availableUser(preferred int) (uid int, userNS bool) {
 	if os.Geteuid() != 0 {
 		return namespaceUID, true
 	}
-	ranges, _ := os.ReadFile("/proc/self/uid_map") // a container's root may have few IDs to give
 	for _, uid := range []int{preferred, nobodyUID} {
-		for line := range strings.Lines(string(ranges)) {
-			var first, outside, count int
-			if _, err := fmt.Sscan(line, &first, &outside, &count); err == nil && uid >= first && uid < first+count {
-				return uid, false
-			}
+		if hasIDs("uid_map", uid, 1) {
+			return uid, false
 		}
 	}
 	return namespaceUID, true
 }
 
-// environment adds a command's variables to the defaults.
-func environment(own []string, home string, memory int64) []string {
-	return lastValues(slices.Concat([]string{
-		"PATH=" + strings.Join(searchPath, ":"), "HOME=" + home, "TMPDIR=/tmp", "LANG=C.UTF-8", "TZ=UTC",
-		"PYTHONDONTWRITEBYTECODE=1", javaLimit(memory),
-	}, own))
+// hasIDs reports whether a map of the node's user namespace has a range. The root of a container
+// may have few IDs to give.
+func hasIDs(file string, id, n int) bool {
+	ranges, _ := os.ReadFile("/proc/self/" + file) // without it, there are none
+	for line := range strings.Lines(string(ranges)) {
+		var first, outside, count int
+		if _, err := fmt.Sscan(line, &first, &outside, &count); err == nil && id >= first && id+n <= first+count {
+			return true
+		}
+	}
+	return false
 }
 
-// javaLimit keeps Java from sizing its heap for the machine, and from collecting no garbage before
-// the budget ends it.
-func javaLimit(memory int64) string { return fmt.Sprint(sandboxinit.JavaOptions, memory) }
+// environment adds a command's variables to the defaults.
+func environment(own []string, home string) []string {
+	return lastValues(slices.Concat([]string{
+		"PATH=" + strings.Join(searchPath, ":"), "HOME=" + home, "TMPDIR=/tmp", "LANG=C.UTF-8", "TZ=UTC",
+		"PYTHONDONTWRITEBYTECODE=1",
+	}, own))
+}
 
 // lastValues keeps the last variable of each name.
 func lastValues(all []string) []string {

@@ -97,7 +97,8 @@ func (v *view) mkdirImplied(p string) error {
 }
 
 // newName calls create with the path of a new name, and replies with its node.
-func (v *view) newName(dir uint64, name string, out *fuse.EntryOut, create func(p string) error) fuse.Status {
+func (v *view) newName(h *fuse.InHeader, name string, out *fuse.EntryOut, create func(p string) error) fuse.Status {
+	dir := h.NodeId
 	p, err := v.mayName(v.node(dir), name)
 	if err == nil {
 		err = v.noteDenied(create(p), p)
@@ -111,14 +112,17 @@ func (v *view) newName(dir uint64, name string, out *fuse.EntryOut, create func(
 	}
 	n := v.add(v.node(dir), name, a)
 	n.visible, n.attr.Nlink = true, a.Nlink
-	n.created = n.created || !a.Mode.IsRegular() // a new name of a file is a hard link
+	if !a.Mode.IsRegular() { // a new name of a file is a hard link
+		n.created = true
+		v.noteMaker(n, h)
+	}
 	v.guards.NoteNamed(n.fileID(), name, false)
 	v.fillEntry(n, out)
 	return fuse.OK
 }
 
 func (v *view) Mkdir(_ <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
-	status := v.newName(in.NodeId, name, out, func(p string) error {
+	status := v.newName(&in.InHeader, name, out, func(p string) error {
 		perm, restore := v.useUmask(in.Mode, in.Umask)
 		defer restore()
 		return v.call.Host.Mkdir(p, perm)
@@ -132,12 +136,16 @@ func (v *view) Mkdir(_ <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse
 // Symlink creates only links that stay within what the program sees. They belong to the function's
 // owner, so functions would follow them anywhere.
 func (v *view) Symlink(_ <-chan struct{}, h *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
-	if !v.node(h.NodeId).visible || path.IsAbs(target) || slices.Contains(strings.Split(target, "/"), "..") {
+	mayLeadOut := path.IsAbs(target) || slices.Contains(strings.Split(target, "/"), "..")
+	if mayLeadOut && v.hasTransients(v.node(h.NodeId)) {
+		return v.addTransient(h, name, unix.S_IFLNK|0o777, target, out)
+	}
+	if mayLeadOut || !v.node(h.NodeId).visible {
 		record(&v.misses.links, v.node(h.NodeId).below(name))
 		v.noteRefused(v.node(h.NodeId).below(name))
 		return fuse.EPERM
 	}
-	return v.newName(h.NodeId, name, out, func(p string) error { return v.call.Host.Symlink(target, p) })
+	return v.newName(h, name, out, func(p string) error { return v.call.Host.Symlink(target, p) })
 }
 
 func (v *view) Link(_ <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
@@ -151,7 +159,7 @@ func (v *view) Link(_ <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.E
 	if old.lowerEntry() != nil || crossesWork(old.path(), v.node(in.NodeId).below(name)) {
 		return fuse.EXDEV
 	}
-	return v.newName(in.NodeId, name, out, func(p string) error {
+	return v.newName(&in.InHeader, name, out, func(p string) error {
 		if old.created && len(v.from) > 0 { // a file with several names cannot change its owner
 			if err := v.inherit(old); err != nil {
 				return err
@@ -217,9 +225,12 @@ func (v *view) mayRemove(dir *node, name string) (*node, error) {
 
 func (v *view) Unlink(_ <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
 	dir := v.node(h.NodeId)
-	if n := dir.children[name]; n != nil && n.special != 0 {
+	if dir.children[name].isTransient() {
 		dir.remove(name)
 		return fuse.OK
+	}
+	if v.typed.isInImage() && dir.children[name].holdsTransient() {
+		return fuse.Status(unix.ENOTEMPTY)
 	}
 
 	n, err := v.mayRemove(dir, name)
@@ -250,8 +261,15 @@ func (v *view) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newName str
 		return fuse.EINVAL
 	}
 	from, to := v.node(in.NodeId), v.node(in.Newdir)
-	if crossesWork(from.below(oldName), to.below(newName)) {
+	switch {
+	case crossesWork(from.below(oldName), to.below(newName)):
 		return fuse.EXDEV
+	case from.children[oldName].isTransient():
+		return v.renameTransient(in, oldName, newName)
+	case to.children[newName].isTransient():
+		return v.replaceTransient(in, oldName, newName)
+	case to.children[newName].holdsTransient():
+		return fuse.Status(unix.ENOTEMPTY)
 	}
 
 	n, err := v.mayRemove(from, oldName)

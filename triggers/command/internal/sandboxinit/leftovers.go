@@ -1,10 +1,8 @@
 package sandboxinit
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -29,6 +27,8 @@ const (
 type Leftovers struct {
 	Jobs    []string `json:",omitempty"`
 	Servers []string `json:",omitempty"`
+	// Unfinished is a result that one of them was writing in a container; see containerend.go.
+	Unfinished string `json:",omitempty"`
 }
 
 // A child is the process of a job, as the init process sees it.
@@ -87,7 +87,7 @@ func awaitLeftovers(c child, view uint64, awaitJobs bool) (killed Leftovers, err
 		if alone, err := c.isAlone(leftoverPoll); alone || err != nil {
 			return killed, err
 		}
-		if isViewWritten(view) {
+		if len(writtenFiles(view)) > 0 {
 			lastWriter = time.Now()
 		}
 
@@ -99,7 +99,7 @@ func awaitLeftovers(c child, view uint64, awaitJobs bool) (killed Leftovers, err
 			}
 		}
 		if isKilled {
-			_ = unix.Kill(-1, unix.SIGKILL) // the rest of this PID namespace; it fails if that is gone
+			signalAll(unix.SIGKILL)
 		}
 	}
 }
@@ -123,29 +123,10 @@ func findLeftovers(spared int) (left Leftovers) {
 	return left
 }
 
-type process struct {
-	id, session int
-	name, state string
-}
-
-// readProcess parses a file as in proc_pid_stat(5). A name may have any character.
-func readProcess(file string) (p process, ok bool) {
-	data, err := os.ReadFile(file)
-	stat := string(data)
-	begin, end := strings.IndexByte(stat, '('), strings.LastIndexByte(stat, ')')
-	if err != nil || begin < 0 || end < begin {
-		return p, false
-	}
-
-	p.name = stat[begin+1 : end]
-	var parent, group int
-	_, err = fmt.Sscan(stat[:begin]+stat[end+1:], &p.id, &p.state, &parent, &group, &p.session)
-	return p, err == nil
-}
-
-// isViewWritten reports whether a process of the sandbox has a file of the view open for writing.
+// writtenFiles returns the descriptors in /proc by which files of the view are open for writing.
 // It skips the processes and descriptors that end meanwhile.
-func isViewWritten(view uint64) bool {
+func writtenFiles(view uint64) map[string]unix.Stat_t {
+	files := map[string]unix.Stat_t{}
 	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/*") // the pattern is valid
 	for _, name := range descriptors {
 		link, err := os.Lstat(name) // its mode shows how the file is open
@@ -154,8 +135,8 @@ func isViewWritten(view uint64) bool {
 		}
 		var file unix.Stat_t
 		if unix.Stat(name, &file) == nil && file.Dev == view {
-			return true
+			files[name] = file
 		}
 	}
-	return false
+	return files
 }
