@@ -23,8 +23,8 @@ import (
 // until the call ends. The name "" stands for UTF-8, which is the default.
 //
 // A file in UTF-8 then needs its mark, unless it is plain ASCII. Without the mark it is ErrFormat,
-// because its "é" could also be the "Ã©" of the named encoding. A file counts as UTF-8 if the
-// 64 KiB from its first character outside ASCII are valid UTF-8.
+// because its "é" could also be the "Ã©" of the named encoding. So is a damaged or mixed file, in
+// which half of the words outside ASCII are UTF-8. The 64 KiB from the first such word are checked.
 //
 // The names are those of the WHATWG Encoding Standard and of IANA, such as "cp850", and "cp932",
 // "latin-1" and "utf-8-sig", in any case. Another name is a [Permanent] error that matches
@@ -38,6 +38,9 @@ func (c *Context) SetEncoding(name string) error {
 	c.charset.Store(&name) // scripts must meet no type of x/text, not even in a private field
 	return nil
 }
+
+// encodingName returns the name that SetEncoding has accepted, or "".
+func (c *Context) encodingName() string { return *cmp.Or(c.charset.Load(), new("")) }
 
 // standardNames translates the usual names that the standards lack.
 var standardNames = map[string]string{"": "utf-8", "utf-8-sig": "utf-8", "latin-1": "latin1", "cp932": "shift_jis"}
@@ -61,13 +64,13 @@ const zeroFree = 256
 
 // newText returns a reader of r as UTF-8, with buffers of size bytes. Every line ending contains
 // \n. Reading fails with a badRecord at the first byte that the encoding does not have. In a log,
-// such bytes stay, or become U+FFFD. unmarked is nil, or a name that SetEncoding has accepted.
-func newText(r io.Reader, size int, unmarked *string, isLog bool) *bufio.Reader {
-	t := &text{encoding: "UTF-8"}
+// such bytes stay, or become U+FFFD. unmarked is "", or a name that SetEncoding has accepted.
+func newText(r io.Reader, size int, unmarked string, isLog bool) *bufio.Reader {
+	t := &text{encoding: unmarked}
 	var fallback, check transform.Transformer = transform.Nop, encoding.UTF8Validator
-	if named := encodingOf(*cmp.Or(unmarked, &t.encoding)); named != unicode.UTF8 {
-		t.encoding, fallback = *unmarked, named.NewDecoder()
-		r = refuseUTF8(bufio.NewReaderSize(r, min(size, sampleSize)), *unmarked)
+	if named := encodingOf(unmarked); named != unicode.UTF8 {
+		fallback = named.NewDecoder()
+		r = refuseUTF8(bufio.NewReaderSize(r, min(size, sampleSize)), unmarked)
 	}
 	if isLog {
 		check = transform.Nop
@@ -82,7 +85,7 @@ func newText(r io.Reader, size int, unmarked *string, isLog bool) *bufio.Reader 
 	t.endsCR = endsLinesInCR(head)
 	if before, _, found := bytes.Cut(head[:min(len(head), zeroFree)], []byte{0}); found {
 		t.lines = bytes.Count(before, []byte("\n"))
-		t.fail(", because it has a zero byte")
+		t.err = notText(t.lines+1, unmarked, ", because it has a zero byte")
 	}
 	return bufio.NewReaderSize(t, size)
 }
@@ -125,14 +128,25 @@ func (g *utf8Guard) Read(p []byte) (int, error) {
 	if err != nil && err != io.EOF {
 		return 0, err
 	}
-	const atEOF = false // the sample, or the file, may end within a character
-	valid, _, err := encoding.UTF8Validator.Transform(make([]byte, len(sample)), sample, atEOF)
 	isUTF16 := !g.sharesASCII && slices.Contains(sample, 0)
-	if valid > 0 && err != encoding.ErrInvalidUTF8 && !isUTF16 {
+	if !isUTF16 && isHalfUTF8(sample) {
 		return 0, &badRecord{fmt.Errorf("it reads as UTF-8, and would get other letters as %s; %s", g.name, markAdvice)}
 	}
 	g.passed = true
 	return g.r.Read(p)
+}
+
+// isHalfUTF8 reports whether at least half of the runs of bytes outside ASCII are UTF-8. Other
+// encodings have single such runs by chance. A long run may have a stray byte, or be cut off.
+func isHalfUTF8(text []byte) bool {
+	runs, valid := 0, 0
+	for run := range bytes.FieldsFuncSeq(text, func(r rune) bool { return r < utf8.RuneSelf }) {
+		runs++
+		if 4*len(bytes.ToValidUTF8(run, nil)) > 3*len(run) {
+			valid++
+		}
+	}
+	return 2*valid >= runs
 }
 
 const markAdvice = "save the file as UTF-8 with a byte order mark (BOM), or correct the function's Encoding"
@@ -187,18 +201,19 @@ func (t *text) Read(p []byte) (n int, err error) {
 	}
 	t.lines += bytes.Count(p[:n], []byte("\n"))
 	if err == encoding.ErrInvalidUTF8 {
-		t.fail("")
+		t.err = notText(t.lines+1, t.encoding, "")
 		return n, t.err
 	}
 	return n, err
 }
 
-func (t *text) fail(why string) {
-	advice := "save the file as UTF-8, or set the function's Encoding (Context.SetEncoding)"
-	if t.encoding != "UTF-8" {
-		advice = markAdvice
+// notText returns the error for a line that has bytes which its encoding lacks.
+func notText(line int, name, why string) error {
+	advice := markAdvice
+	if encodingOf(name) == unicode.UTF8 {
+		name, advice = "UTF-8", "save the file as UTF-8, or set the function's Encoding (Context.SetEncoding)"
 	}
-	t.err = &badRecord{fmt.Errorf("line %d is not %s text%s; %s", t.lines+1, t.encoding, why, advice)}
+	return &badRecord{fmt.Errorf("line %d is not %s text%s; %s", line, name, why, advice)}
 }
 
 // convertEnds turns each \r and \r\n in p into \n, and returns the new length.

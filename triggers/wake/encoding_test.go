@@ -53,6 +53,7 @@ func TestEncodings(t *testing.T) {
 		{"macintosh", "a\njos\x8e\n", "josé", 2},
 		{"Shift_JIS", "a\n\x93\x8c\x8b\x9e\n", "東京", 2},
 		{"cp932", "a\n\x93\x8c\x8b\x9e\n", "東京", 2},
+		{"shift_jis", "a\n\x82\xc6\x82\xc8\x82\xe8\n", "となり", 2},
 		{"cp850", "a\nk\x94ln\n", "köln", 2},
 		{"Latin-1", "a\nk\xf6ln\n", "köln", 2},
 		{"windows-1250", "a\nSP\xd3\xa3KA\n" + strings.Repeat("bonn\n", 2000) + "\xb3\xf3d\x9f\n", "łódź", 2003},
@@ -63,9 +64,6 @@ func TestEncodings(t *testing.T) {
 		want := fmt.Sprintf("line %d is not UTF-8 text", tt.line)
 		const advice = "; save the file as UTF-8, or set the function's Encoding (Context.SetEncoding)"
 		for reader, got := range readers(w.Context) {
-			if reader == "EachLogLine" && tt.name != "utf-16le" { // see TestLogWithAStrayByte
-				continue
-			}
 			if !strings.Contains(got, want) || !strings.HasSuffix(got, advice) {
 				t.Errorf("%s of %s: %.200s", reader, tt.name, got)
 			}
@@ -92,7 +90,7 @@ func TestUnmarkedUTF8WithAnotherEncoding(t *testing.T) {
 	for _, name := range []string{"windows-1250", "shift_jis", "utf-16le"} {
 		for _, file := range []string{
 			"Müller", "a\nMüller\n", "a\nMüller\nK\xc3", strings.Repeat("bonn\n", 60_000) + "Müller\n",
-			"a\n" + strings.Repeat("€", 30_000),
+			"a\n" + strings.Repeat("€", 30_000), "a\nMüller\nK\xf6ln\n", "K\xf6ln\nČeská pošta\n", "東京都\xff千代田区\n",
 		} {
 			host := waketest.NewHost(map[string]string{"/f": file}, nil)
 			for _, host := range []wake.Host{host, streamingHost{host}} {
@@ -141,7 +139,7 @@ func TestBytesThatAnEncodingLacks(t *testing.T) {
 			t.Fatal(err)
 		}
 		for reader, got := range readers(w.Context) {
-			if reader != "EachLogLine" && !strings.Contains(got, tt.want) {
+			if !strings.Contains(got, tt.want) {
 				t.Errorf("%s of %q as %s: %s", reader, tt.file, tt.name, got)
 			}
 		}

@@ -139,14 +139,19 @@ func TestRotatedLogs(t *testing.T) {
 }
 
 func TestLogWithAStrayByte(t *testing.T) {
-	const log = "2026-01-02 10:00:01 ERROR login of M\xfcller\n2026-01-02 10:00:02 ERROR again\n"
-	w := waketest.New(t, map[string]string{"/log": log})
-	got := ""
-	err := w.EachLogLine("/log", func(l wake.LogLine) error {
-		got += l.Text + "\n"
-		return nil
-	})
-	if err != nil || got != log {
-		t.Errorf("%q, %v", got, err)
+	const log = "2026-01-02 10:00:01 ERROR login of M\xffller\n2026-01-02 10:00:02 ERROR again\n"
+	for _, name := range []string{"UTF-8", "windows-1253"} {
+		w := waketest.New(t, map[string]string{"/log": log})
+		if err := w.SetEncoding(name); err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		err := w.EachLogLine("/log", func(l wake.LogLine) error {
+			got += l.Text + "\n"
+			return nil
+		})
+		if !errors.Is(err, wake.ErrStrayBytes) || got != strings.ToValidUTF8(log, "\ufffd") {
+			t.Errorf("%s: %q, %v", name, got, err)
+		}
 	}
 }

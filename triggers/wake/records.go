@@ -330,7 +330,7 @@ func (c *Context) readText(r *bufio.Reader, isLog bool, read func(*bufio.Reader)
 	if err != nil {
 		return err
 	}
-	return read(newText(plain, r.Size(), c.charset.Load(), isLog))
+	return read(newText(plain, r.Size(), c.encodingName(), isLog))
 }
 
 // badRecord marks an error in the file's format, as opposed to an I/O error or an error from a

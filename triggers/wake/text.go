@@ -26,12 +26,12 @@ func (c *Context) ReadText(name string) (string, error) {
 
 // DecodeText is like [Context.ReadText] for text that is not a file, such as a member of an
 // archive. It does not decompress.
-func (c *Context) DecodeText(data []byte) (string, error) { return decodeText(data, c.charset.Load()) }
+func (c *Context) DecodeText(data []byte) (string, error) { return decodeText(data, c.encodingName()) }
 
 // DecodeText is like [Context.DecodeText], but text without a byte order mark must be UTF-8.
-func DecodeText(data []byte) (string, error) { return decodeText(data, nil) }
+func DecodeText(data []byte) (string, error) { return decodeText(data, "") }
 
-func decodeText(data []byte, unmarked *string) (string, error) {
+func decodeText(data []byte, unmarked string) (string, error) {
 	all, err := io.ReadAll(newText(bytes.NewReader(data), sampleSize, unmarked, false))
 	if bad, ok := err.(*badRecord); ok {
 		return "", bad.format()

@@ -124,6 +124,10 @@ func countLines(c *wake.Context, file string) (hours map[string]*count, first st
 		return nil
 	})
 	add()
+	if errors.Is(err, wake.ErrStrayBytes) { // they change no count, and nobody can save a live log again
+		c.Log(err)
+		return hours, first, nil
+	}
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, wake.ErrFormat) {
 		c.Log("not counted:", err) // it was removed, or is not valid gzip or text
 	}
