@@ -16,7 +16,7 @@ func TestOmitEmptyColumns(t *testing.T) {
 		{"Report,,,\n,,,\n,name,city,\n,Ada,Ulm,\n,Bob,Bonn, \n", "name|city\nAda|Ulm\nBob|Bonn"},
 		{",name,city\n,Ada,\n,Bob,\n", "name|city\nAda|\nBob|"},
 		{",name,city,\n,Ada,Ulm,\n,Bob,Bonn,late\n", "name|city|column4\nAda|Ulm|\nBob|Bonn|late"},
-		{",name,city\n,Ada,Ulm\n,Total,1\n", "name|city\nAda|Ulm\nTotal|1"},
+		{",name,city\n,Ada,Ulm\n,Bob,1\n", "name|city\nAda|Ulm\nBob|1"},
 	} {
 		got, log, err := readTable(t, tt.file, omit)
 		if err != nil || got != tt.want {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -19,8 +20,9 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-// TestRandomTables writes tables in all forms, with titles, gaps and remarks. Each is read with
-// exactly its rows, or refused with options that then read it exactly. A plain table needs none.
+// TestRandomTables writes tables in all forms, with titles, gaps, sparse last rows, totals and
+// remarks. Each is read with exactly its rows, or refused with options that then read it exactly. A
+// plain table needs none.
 func TestRandomTables(t *testing.T) {
 	testkit.Slow(t)
 	r := testkit.Rand(t)
@@ -65,6 +67,8 @@ type randomTable struct {
 	width int
 	text  string // the lines as CSV
 
+	decimalMark string
+
 	isWorkbook bool
 	isPadded   bool // all lines have the table's width, as a spreadsheet saves them
 	isPlain    bool // no option but the encoding is needed
@@ -79,7 +83,7 @@ func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choic
 func (t *randomTable) oneIn(n int) bool { return t.r.IntN(n) == 0 }
 
 func newRandomTable(r *rand.Rand) *randomTable {
-	t := &randomTable{r: r, width: 1 + r.IntN(6)}
+	t := &randomTable{r: r, width: 1 + r.IntN(6), decimalMark: pick(r, ".", ",")}
 	t.isWorkbook = t.oneIn(5)
 	t.isPadded = t.isWorkbook || t.oneIn(2)
 	t.isPlain = t.width > 2
@@ -118,6 +122,9 @@ func newRandomTable(r *rand.Rand) *randomTable {
 		t.lines = append(t.lines, header)
 	}
 	t.addRows(header, kinds)
+	if t.width > 1 && t.oneIn(3) && t.addTotals(kinds) {
+		return t
+	}
 	// A line with as many values as the rows is a row, unless it is too short.
 	fullColumns := len(slices.DeleteFunc(kinds, func(kind string) bool { return kind == "remark" }))
 	if (fullColumns > 1 || !t.isPadded && t.width > 1) && t.oneIn(3) {
@@ -138,14 +145,20 @@ func (t *randomTable) addTitle(hasNumbers bool) {
 }
 
 func (t *randomTable) addRows(header, kinds []string) {
-	hasGaps := t.oneIn(2)
-	for i := range pick(t.r, 3, 4, 8, 20, 45, 130) {
+	hasGaps, rows := t.oneIn(2), pick(t.r, 3, 4, 8, 20, 45, 130)
+	sparse := pick(t.r, 0, 0, 1, 3) // how many of the last rows lack values
+	for i := range rows {
+		isSparse := rows > 4 && i >= rows-sparse
 		if hasGaps && i > 0 && t.oneIn(6) {
 			t.lines = append(t.lines, nil)
+			t.isPlain = t.isPlain && sparse == 0 && kinds[t.width-1] != "remark"
 		}
 		line, row := make([]string, t.width), map[string]string{}
+		kept := t.r.IntN(max(1, t.width-1)) // never a remark, so that the row has a value
 		for column, kind := range kinds {
-			line[column] = t.value(kind, i)
+			if !isSparse || column == kept || t.oneIn(2) {
+				line[column] = t.value(kind, i)
+			}
 			name := header[column]
 			if name == "" {
 				name = fmt.Sprint("column", column+1)
@@ -159,7 +172,7 @@ func (t *randomTable) addRows(header, kinds []string) {
 func (t *randomTable) value(kind string, row int) string {
 	switch {
 	case kind == "number":
-		return fmt.Sprint(3000+t.r.IntN(9000), pick(t.r, "", ".5", ",25"))
+		return fmt.Sprint(3000+t.r.IntN(9000), pick(t.r, "", t.decimalMark+"5", t.decimalMark+"25"))
 	case kind == "date":
 		return fmt.Sprintf("2026-%02d-%02d", 1+t.r.IntN(12), 1+t.r.IntN(28))
 	case kind == "remark" && row != 2 && !t.oneIn(4): // a workbook has no column without a value
@@ -168,8 +181,61 @@ func (t *randomTable) value(kind string, row int) string {
 	return pick(t.r, "Ada", "Česká pošta", "Vale, Iris", `5" pipe`, "two\nlines", "Ulm") + " " + string(rune('a'+row%26))
 }
 
+// addTotals adds a footer of the table's width, unless that would have none of the marks of one.
+func (t *randomTable) addTotals(kinds []string) bool {
+	line := make([]string, t.width)
+	line[0] = pick(t.r, "Total", "Celkem", "Closing balance")
+	isMarked := line[0] == "Total" || kinds[0] != "text"
+	hasGap, hasSums := t.oneIn(2), t.oneIn(2)
+	for column := 1; column < t.width; column++ {
+		switch kind := kinds[column]; {
+		case kind == "number" && hasSums:
+			line[column] = t.sumOf(column)
+			isMarked = true
+		case t.oneIn(2):
+			line[column] = t.value(kind, 2)
+		case hasGap && kind != "remark" && !slices.ContainsFunc(t.body(), func(l []string) bool { return l != nil && l[column] == "" }):
+			isMarked = true
+		}
+	}
+	if !isMarked {
+		return false
+	}
+
+	if hasGap {
+		t.lines = append(t.lines, nil)
+	}
+	t.lines = append(t.lines, line)
+	t.isPlain = false
+	t.options.FooterRows = 1
+	if t.oneIn(3) {
+		t.lines = append(t.lines, []string{"Printed today"})
+		t.options.FooterRows++
+	}
+	return true
+}
+
+// body returns the lines below the header.
+func (t *randomTable) body() [][]string {
+	if t.options.NoHeader {
+		return t.lines[t.options.HeaderLine-1:]
+	}
+	return t.lines[t.options.HeaderLine:]
+}
+
+func (t *randomTable) sumOf(column int) string {
+	sum := 0.0
+	for _, line := range t.body() {
+		if line != nil {
+			n, _ := strconv.ParseFloat(strings.Replace(line[column], ",", ".", 1), 64) // 0 for ""
+			sum += n
+		}
+	}
+	return strings.Replace(strconv.FormatFloat(sum, 'f', 2, 64), ".", t.decimalMark, 1)
+}
+
 func (t *randomTable) addFooter() {
-	hasGaps := slices.ContainsFunc(t.lines[t.options.HeaderLine:], func(l []string) bool { return l == nil })
+	hasGaps := slices.ContainsFunc(t.body(), func(l []string) bool { return l == nil })
 	t.isPlain = t.isPlain && !hasGaps && !t.isPadded
 	t.lines = append(t.lines, nil, []string{pick(t.r, "End of the list", "Printed today")})
 	t.options.FooterRows = 1
@@ -197,6 +263,9 @@ func (t *randomTable) follow(test *testing.T, advice string, c *wake.Context, o 
 	}
 	if strings.Contains(advice, "FooterRows") {
 		o.FooterRows = t.options.FooterRows
+	}
+	if strings.Contains(advice, "NoFooter") {
+		o.NoFooter = t.options.FooterRows == 0
 	}
 }
 

@@ -68,11 +68,10 @@ func (c *Context) Grep(name, expr string, each func(Match) error) error {
 // space; trailing spaces are kept.
 //
 // The call's log says what is skipped: a title, labels and comments above the header, and below it
-// comments and a short footer after an empty line. A title or a short footer with as many values as
-// most rows is an error. So is a footer of the table's width, as a spreadsheet saves it: the last
-// lines, after an empty row, if half of them are totals, have one or two values where the rows have
-// more, or begin with a text where no row does. Any other row of that width is delivered, even if
-// the log says that it looks like units or totals.
+// comments and a footer. A line near the end begins a footer if it has the sum of a column, begins
+// with "Total" or with a word below numbers or dates, or lacks values and follows an empty row. A
+// title or a footer that could also be rows is an error. Any other line of the table's width is a
+// row, such as a remark directly below a column of names.
 //
 // A malformed record, such as the last one of a truncated file, is skipped. EachCSV delivers the
 // other rows and then returns ErrFormat with the line number. It gives up after 100 malformed
@@ -86,8 +85,8 @@ func (c *Context) EachCSV(name string, each func(row map[string]string) error) e
 	return c.EachRow(name, TableOptions{}, each)
 }
 
-// EachRow is like [Context.EachCSV], but can be told the separator, the header's line or that there
-// is none, and the length of the footer. Invalid options fail with fs.ErrInvalid.
+// EachRow is like [Context.EachCSV], but can be told the separator, the header's line and the length
+// of the footer, or that there is none of either. Invalid options fail with fs.ErrInvalid.
 func (c *Context) EachRow(name string, options TableOptions, each func(row map[string]string) error) error {
 	return c.table(name, options, false, func(t *table) error { return t.each(each) })
 }

@@ -64,7 +64,7 @@ func TestGrep(t *testing.T) {
 
 func TestEachCSV(t *testing.T) {
 	for _, tt := range []struct{ text, want, err string }{
-		{"a,b\n1,2\n\"x,\"\"y\",\n", "[map[a:1 b:2] map[a:x,\"y b:]]", ""},
+		{"a,b\nw,2\n\"x,\"\"y\",\n", "[map[a:w b:2] map[a:x,\"y b:]]", ""},
 		{"\ufeffa,\n1,2\n", "[map[a:1 column2:2]]", ""},
 		{"", "[]", ""},
 		{"a,b\n", "[]", ""},

@@ -2,11 +2,11 @@ package wake
 
 import (
 	"bufio"
-	"cmp"
 	"encoding/csv"
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -29,6 +29,8 @@ type TableOptions struct {
 	// FooterRows is the number of rows to skip at the end, such as totals, up to 1,000. Empty rows
 	// do not count.
 	FooterRows int
+	// NoFooter says that the last lines are rows, even if they look like totals or remarks.
+	NoFooter bool
 	// Sheet is the worksheet of a workbook. The default is the first one that is not hidden.
 	Sheet string
 	// OmitEmptyColumns leaves out the columns that have neither a name nor any value, as when a
@@ -78,21 +80,16 @@ type record struct {
 // A table reads the rows of a CSV file or a worksheet. Every record below the header that is not
 // empty is either delivered, reported as malformed, or named in the log.
 type table struct {
-	read       rowReader
-	ahead      []record                         // read, but not yet taken; none is empty
-	footerRows int                              // see TableOptions
-	columns    []string                         // unique names of the delivered columns
-	width      int                              // of a record, with the omitted columns
-	unnamed    []int                            // the positions of the columns without a name
-	omitted    []int                            // those of them that are not delivered
-	logf       func(format string, args ...any) // adds to the call's log
+	read    rowReader
+	options TableOptions
+	ahead   []record                         // read, but not yet taken; none is empty
+	columns []string                         // unique names of the delivered columns
+	width   int                              // of a record, with the omitted columns
+	unnamed []int                            // the positions of the columns without a name
+	omitted []int                            // those of them that are not delivered
+	logf    func(format string, args ...any) // adds to the call's log
 
-	filled   tabular.Tally // of the delivered rows
-	rows     int           // number of delivered rows
-	last     int           // the line of the last one
-	label    string        // its first value
-	labeled  bool          // one of the first rows has a text in the first column
-	spaced   bool          // some delivered rows have empty lines between them
+	body     *tabular.Body // the delivered rows
 	comments []int         // the line of the first comment, and of the last
 	bad      error         // the error of the first skipped record
 	badNum   int           // number of skipped records
@@ -115,7 +112,7 @@ func (c *Context) openTable(
 		if err != nil {
 			return err
 		}
-		t := &table{read: rows, footerRows: o.FooterRows, logf: logf, filled: tabular.Tally{}}
+		t := &table{read: rows, options: o, logf: logf}
 		if err := t.begin(layout, o); err != nil {
 			return err
 		}
@@ -161,6 +158,7 @@ func (t *table) begin(layout tabular.Layout, o TableOptions) error {
 	}
 	t.columns = columnNames(header)
 	t.width = len(header)
+	t.body = tabular.NewBody(t.width)
 	t.unnamed = blankPositions(header)
 	return nil
 }
@@ -204,15 +202,64 @@ func (t *table) next() ([]string, error) {
 		case !tabular.Fits(row.Fields, t.width):
 			t.misfit(row)
 		default:
-			t.filled[tabular.Filled(row.Fields)]++
-			t.spaced = t.spaced || row.Gap && t.rows > 0
-			t.labeled = t.labeled || t.rows < tabular.SampledRows && tabular.StartsWithText(row.Fields[:1])
-			t.rows++
-			t.label, t.last = cmp.Or(row.Fields...), row.Line
+			t.body.Add(row)
 			return without(row.Fields[:t.width], t.omitted), nil
 		}
 	}
 	return nil, io.EOF
+}
+
+// take returns the next record that is neither empty nor part of a footer. Only the end of the file
+// shows what is a footer, so it reads ahead.
+func (t *table) take() (tabular.Row, error) {
+	footerRows := t.options.FooterRows
+	for gap := false; len(t.ahead) <= footerRows || t.mayBeInFooter(); {
+		row, err := t.read()
+		if err == io.EOF && len(t.ahead) > footerRows && !t.dropFooter() {
+			break
+		}
+		if err != nil && !isMalformed(err) {
+			return row, err
+		}
+
+		row.Gap = row.Gap || gap
+		mayBeEmpty := max(len(row.Fields), t.width) > 1 || footerRows > 0 // otherwise "" is a value
+		gap = err == nil && mayBeEmpty && tabular.Filled(row.Fields) == 0
+		if !gap {
+			t.ahead = append(t.ahead, record{row, err})
+		}
+	}
+
+	next := t.ahead[0]
+	t.ahead = slices.Delete(t.ahead, 0, 1)
+	return next.Row, next.err
+}
+
+func (t *table) mayBeInFooter() bool {
+	first, last := t.ahead[0], t.ahead[len(t.ahead)-1]
+	isStated := t.options.FooterRows > 0 || t.options.NoFooter
+	return !isStated && last.err == nil && t.body.MayBeFooter(first.Row, last.Row, len(t.ahead))
+}
+
+// dropFooter reports whether the records that were read ahead, which end the file, are not
+// delivered. They are skipped if they cannot be rows, and are otherwise an error.
+func (t *table) dropFooter() bool {
+	var lines []tabular.Row
+	for _, r := range t.ahead {
+		lines = append(lines, r.Row)
+	}
+
+	switch first := lines[0]; {
+	case t.body.IsFooter(lines):
+		t.logf("the footer from line %d on is skipped", first.Line)
+	case tabular.Fits(first.Fields, t.width):
+		t.reject(fmt.Errorf("line %d could be a row or begin a footer", first.Line),
+			"remove the footer, or "+tabular.Set("FooterRows=%d, or NoFooter=true if it is a row", len(lines)))
+	default: // misfit reports it
+		return false
+	}
+	t.ahead = nil
+	return true
 }
 
 // misfit takes a record that has another width than the table.
@@ -220,9 +267,9 @@ func (t *table) misfit(row tabular.Row) {
 	switch {
 	case tabular.IsComment(row.Fields):
 		t.comments = append(t.comments[:min(len(t.comments), 1)], row.Line)
-	case (t.rows > 0 || row.Gap) && len(row.Fields) < t.width && tabular.StartsWithText(row.Fields):
+	case (t.body.Rows > 0 || row.Gap) && len(row.Fields) < t.width && tabular.StartsWithText(row.Fields):
 		t.reject(errWidth(row.Line), "if it is a footer, "+tabular.Set("FooterRows"))
-	case len(row.Fields) > t.width && (t.rows == 0 || row.Gap || t.width == 1):
+	case len(row.Fields) > t.width && (t.body.Rows == 0 || row.Gap || t.width == 1):
 		t.reject(errWidth(row.Line), fmt.Sprintf("the header has only %d; if that is a mistake, %s",
 			t.width, tabular.Set("Separator, HeaderLine, NoHeader or FooterRows")))
 	default:
@@ -244,9 +291,6 @@ func (t *table) reject(err error, remedy string) {
 
 // end reports what was skipped, and returns io.EOF if no record was malformed.
 func (t *table) end() error {
-	if tabular.IsTotal(t.label) {
-		t.logf("line %d looks like a total, but is read as a row; to skip it, %s", t.last, tabular.Set("FooterRows"))
-	}
 	switch len(t.comments) {
 	case 1:
 		t.logf("the comment in line %d is skipped", t.comments[0])

@@ -16,8 +16,22 @@ import (
 // sheetText returns the rows of a sheet, one per line, and the error without its prefix.
 func sheetText(t *testing.T, file, sheet string) string {
 	t.Helper()
+	w := waketest.New(t, map[string]string{"/f": file})
+	return rowsText(t, func(each func(map[string]string) error) error { return w.EachSheetRow("/f", sheet, each) })
+}
+
+// sparseSheetText is sheetText for a sheet that may end with sparse rows below empty ones.
+func sparseSheetText(t *testing.T, file string) string {
+	t.Helper()
+	w := waketest.New(t, map[string]string{"/f": file})
+	options := wake.TableOptions{NoFooter: true}
+	return rowsText(t, func(each func(map[string]string) error) error { return w.EachRow("/f", options, each) })
+}
+
+func rowsText(t *testing.T, read func(each func(map[string]string) error) error) string {
+	t.Helper()
 	var out strings.Builder
-	err := waketest.New(t, map[string]string{"/f": file}).EachSheetRow("/f", sheet, func(row map[string]string) error {
+	err := read(func(row map[string]string) error {
 		for name, v := range row {
 			if v == "" {
 				delete(row, name)
@@ -50,7 +64,7 @@ func TestWorkbooksOfPrograms(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := sheetText(t, string(data), ""); got != want {
+		if got := sparseSheetText(t, string(data)); got != want {
 			t.Errorf("%s:\n%s\nwant\n%s", name, got, want)
 		}
 		if name != "libreoffice" {
@@ -60,7 +74,7 @@ func TestWorkbooksOfPrograms(t *testing.T) {
 		if sheets, err := w.Sheets("/f"); err != nil || fmt.Sprint(sheets) != "[notes Orders Other]" {
 			t.Error(sheets, err)
 		}
-		if n, err := w.CSVToJSON("/f", "/j"); err != nil || n != 3 ||
+		if n, err := w.TableToJSON("/f", "/j", wake.TableOptions{NoFooter: true}); err != nil || n != 3 ||
 			!strings.Contains(w.Read("/j"), `{"name": "sum", "day": "", `) {
 			t.Error(n, err, w.Read("/j"))
 		}
@@ -165,7 +179,7 @@ func TestUnusualWorkbooks(t *testing.T) {
 	const one = `<row><c><v>1</v></c></row>`
 	long := strings.Repeat("x", 1<<20-100)
 	for _, tt := range []struct{ name, rows, shared, want string }{
-		{"sparse", `<row r="900000"><c r="B900000"><v>2</v></c></row><row><c/></row>` + one, "", "b:2\na:1\n"},
+		{"sparse", `<row r="900000"><c r="B900000"><v>2</v></c></row><row><c/></row>` + one + `<row><c><v>3</v></c><c><v>4</v></c></row>`, "", "b:2\na:1\na:3 b:4\n"},
 		{
 			"shared", `<row><c t="s"><v>0</v></c><c t="s"><v>300</v></c></row>`,
 			`<si><r><t>東</t></r><r><t>京</t></r><rPh><t>トウキョウ</t></rPh></si>` + strings.Repeat("<si/>", 299) + "<si><t>z</t></si>",

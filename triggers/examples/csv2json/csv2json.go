@@ -51,6 +51,10 @@ var (
 	//
 	//wake:param
 	FooterRows = 0
+	// Whether the last lines are rows, even if they look like totals or remarks.
+	//
+	//wake:param
+	NoFooter = false
 	// The sheet to convert in workbooks that have several.
 	//
 	//wake:param
@@ -107,7 +111,7 @@ func isWorkbook(name string) bool { return strings.EqualFold(path.Ext(name), ".x
 
 func convert(c *wake.Context, name, out string) (rows int, err error) {
 	options := wake.TableOptions{
-		Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows,
+		Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows, NoFooter: NoFooter,
 		OmitEmptyColumns: !NoHeader, // without a header, a column may be empty in this file only
 	}
 	if isWorkbook(name) {

@@ -57,6 +57,10 @@ var (
 	//
 	//wake:param
 	FooterRows = 0
+	// Whether the last lines are rows, even if they look like totals or remarks.
+	//
+	//wake:param
+	NoFooter = false
 )
 
 // These bound the memory: the writer holds one row group, and a page of each column.
@@ -77,7 +81,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 	out := resultOf(e.Path)
 	options := wake.TableOptions{
-		Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows,
+		Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows, NoFooter: NoFooter,
 		OmitEmptyColumns: !NoHeader, // without a header, a column may be empty in this file only
 	}
 	t := &table{c: c, path: e.Path, options: options}

@@ -100,6 +100,11 @@ var NoHeader = false
 //wake:param
 var FooterRows = 0
 
+// Whether the last lines are rows, even if they look like totals or remarks.
+//
+//wake:param
+var NoFooter = false
+
 // createLedger allows for another call that creates the table at the same time, which "if not
 // exists" does not.
 const createLedger = `do $$ begin
@@ -170,7 +175,7 @@ var escape = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)
 // readRows returns the columns of a file, and its rows in the text format of COPY.
 func readRows(c *wake.Context, file string) (columns []string, rows []byte, err error) {
 	options := wake.TableOptions{
-		Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows,
+		Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows, NoFooter: NoFooter,
 		OmitEmptyColumns: !NoHeader, // without a header, a column may be empty in this file only
 	}
 	err = c.EachRow(file, options, func(row map[string]string) error {

@@ -54,6 +54,10 @@ var (
 	//
 	//wake:param
 	FooterRows = 0
+	// Whether the last lines are rows, even if they look like totals or remarks.
+	//
+	//wake:param
+	NoFooter = false
 	// The decimal mark of the numbers, for files in which 1.234 or 1,234 could mean either.
 	//
 	//wake:param oneof=detect,point,comma
@@ -76,7 +80,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	out := path.Join(Out, strings.TrimPrefix(e.Path, In)+".json")
 	rows := out + ".rows" // never visible, because this call removes it again
 	options := wake.TableOptions{
-		Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows,
+		Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows, NoFooter: NoFooter,
 		OmitEmptyColumns: !NoHeader, // without a header, a column may be empty in this file only
 	}
 	_, err := c.TableToJSON(e.Path, rows, options)

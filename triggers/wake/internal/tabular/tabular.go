@@ -1,5 +1,5 @@
 // Package tabular finds the table among the first rows of a CSV file or a worksheet: its separator,
-// the title above it, and whether it has a header.
+// the title above it, and whether it has a header. A [Body] judges the last lines.
 //
 // [FindCSV] and [Find] return a [Layout]. Where two readings are plausible, they return an error
 // that names the line, the cause and the option that decides it. They skip only rows that are
@@ -163,7 +163,7 @@ func misfits(table []Row) (n int) {
 // footerStart returns the index of the footer of a table, or its length if it has none.
 func footerStart(table []Row) int {
 	columns := width(table)
-	for i := max(1, len(table)-MaxFooter); i < len(table); i++ {
+	for i := max(1, len(table)-maxFooter); i < len(table); i++ {
 		if isFooter(table[i:], columns) {
 			return i
 		}
@@ -171,22 +171,19 @@ func footerStart(table []Row) int {
 	return len(table)
 }
 
-// MaxFooter is the number of rows that a footer may have.
-const MaxFooter = 10
-
 // isFooter reports whether rows are a few remarks, set apart from a table of that many columns.
 func isFooter(rows []Row, columns int) bool {
 	for _, r := range rows {
-		if !IsRemark(r.Fields, columns) {
+		if !isRemark(r.Fields, columns) {
 			return false
 		}
 	}
-	return rows[0].Gap && len(rows) <= MaxFooter
+	return rows[0].Gap && len(rows) <= maxFooter
 }
 
-// IsRemark reports whether a record is a text, or a label with one value, that is too short for a
+// isRemark reports whether a record is a text, or a label with one value, that is too short for a
 // table of that many columns. It is none if it may be a row with another separator.
-func IsRemark(record []string, columns int) bool {
+func isRemark(record []string, columns int) bool {
 	return len(record) < columns && Filled(record) <= 2 && StartsWithText(record) && !hasSeparator(record, 0)
 }
 
@@ -196,15 +193,6 @@ func StartsWithText(record []string) bool {
 		if k := kindOf(f); k != missing {
 			return k == text
 		}
-	}
-	return false
-}
-
-// IsTotal reports whether a value labels a row of totals.
-func IsTotal(label string) bool {
-	switch strings.ToLower(strings.Trim(label, " :")) {
-	case "total", "totals", "grand total", "sum", "summe", "gesamt", "totale", "totaal", "somme":
-		return true
 	}
 	return false
 }
@@ -233,11 +221,11 @@ func Filled(fields []string) (n int) {
 	return n
 }
 
-// A Tally counts rows by their number of filled cells.
-type Tally map[int]int
+// A tally counts rows by their number of filled cells.
+type tally map[int]int
 
-// Usual returns how many filled cells most rows have: the larger number in a tie, or 0 for none.
-func (t Tally) Usual() (usual int) {
+// usual returns how many filled cells most rows have: the larger number in a tie, or 0 for none.
+func (t tally) usual() (usual int) {
 	for filled, rows := range t {
 		if rows > t[usual] || rows == t[usual] && filled > usual {
 			usual = filled

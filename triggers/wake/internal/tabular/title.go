@@ -83,11 +83,11 @@ func hasHeader(table []Row) bool {
 }
 
 func usualFilled(rows []Row) int {
-	t := Tally{}
+	t := tally{}
 	for _, r := range rows {
 		t[Filled(r.Fields)]++
 	}
-	return t.Usual()
+	return t.usual()
 }
 
 // belowComments returns the index of the first row that does not begin with #, or of the last one
