@@ -8,11 +8,18 @@ import (
 	"errors"
 	"fmt"
 	"image"
+	"image/draw"
 	"image/jpeg"
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
+
+	"golang.org/x/image/font"
+	"golang.org/x/image/font/gofont/goregular"
+	"golang.org/x/image/font/opentype"
+	"golang.org/x/image/math/fixed"
 )
 
 // A sampleRow is one way in which the input of a sample grows.
@@ -105,7 +112,7 @@ var sampleRows = []sampleRow{
 
 	{"transcode", toOut, "ffmpeg", 64, "seconds", video, "out/*.mp4"},
 	{"ocr", toOut, "tesseract", 64, inFiles, manyOf(".jpg", smallPhoto), "out/*.txt"},
-	{"ocr", toOut, "tesseract", 16, "megapixels", largePhoto, "out/*.txt"},
+	{"ocr", toOut, "tesseract", 16, "megapixels", largeScan, "out/*.txt"},
 	{"preview", toOut, office, 16, inFiles, manyOf(".rtf", func(int) []byte { return document(1) }), "out/*/page.png"},
 	{"preview", toOut, office, 160, "pages", largeDocument, "out/*/page.png"},
 	{"heic2jpeg", "", "heif-convert heif-enc", 16, "megapixels", largeHEIC, "in/*.heic.jpg"},
@@ -266,6 +273,33 @@ func photo(width, height, seed int) []byte {
 	var b bytes.Buffer
 	_ = jpeg.Encode(&b, picture, nil) // a bytes.Buffer does not fail
 	return b.Bytes()
+}
+
+// largeScan has lines of text, as on A4 at 300 dpi. In the stripes of a photo, tesseract would look
+// for letters at a cost that grows faster than the area.
+func largeScan(_ context.Context, dir string, megapixels int) error {
+	const width, margin, lineHeight = 2480, 200, 100 // pixels
+	typeface, err := opentype.Parse(goregular.TTF)
+	if err != nil {
+		return err
+	}
+	face, err := opentype.NewFace(typeface, &opentype.FaceOptions{Size: 12, DPI: 300})
+	if err != nil {
+		return err
+	}
+
+	page := image.NewGray(image.Rect(0, 0, width, megapixels*1e6/width))
+	draw.Draw(page, page.Rect, image.White, image.Point{}, draw.Src)
+	for i := range page.Rect.Dy() / lineHeight {
+		var line strings.Builder
+		textLine(&line, 0, i)
+		pen := font.Drawer{Dst: page, Src: image.Black, Face: face, Dot: fixed.P(margin, i*lineHeight+lineHeight*2/3)}
+		pen.DrawString(strings.TrimSpace(line.String()))
+	}
+
+	var b bytes.Buffer
+	_ = jpeg.Encode(&b, page, nil) // a bytes.Buffer does not fail
+	return create(fileName(dir, 0)+".jpg", b.Bytes(), false)
 }
 
 func smallArchive(i int) []byte { return archiveOf(tenOf(textLine)(i)) }
