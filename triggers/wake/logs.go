@@ -3,6 +3,7 @@ package wake
 import (
 	"bufio"
 	"cmp"
+	"io/fs"
 	"strconv"
 	"strings"
 	"time"
@@ -64,6 +65,30 @@ func (c *Context) EachLogLine(name string, each func(line LogLine) error) error 
 	return c.decode(name, func(_ source, r *bufio.Reader) error { return c.readText(r, true, read) })
 }
 
+// EachLogBlock is like [Context.EachLogLine], but passes up to 128 consecutive lines of the same
+// hour, in a slice that it uses again. In a script, a call of each costs more than reading a line.
+func (c *Context) EachLogBlock(name string, each func(lines []LogLine) error) error {
+	var block []LogLine
+	err := c.EachLogLine(name, func(line LogLine) error {
+		isSameHour := len(block) == 0 || line.Time.Truncate(time.Hour).Equal(block[0].Time.Truncate(time.Hour))
+		if len(block) == 128 || !isSameHour {
+			full := block
+			block = block[:0]
+			if err := each(full); err != nil {
+				return err
+			}
+		}
+		block = append(block, line)
+		return nil
+	})
+	if len(block) > 0 {
+		if last := each(block); last != nil && last != fs.SkipAll {
+			return last
+		}
+	}
+	return err
+}
+
 // logTime finds the timestamp near the start of a line: a date followed by HH:MM. A line that
 // starts with white space continues the previous line and has no timestamp.
 func logTime(line string, written time.Time) (time.Time, bool) {
@@ -98,7 +123,9 @@ func logTime(line string, written time.Time) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-func digits(s string) bool { return strings.Trim(s, "0123456789") == "" }
+func digits(s string) bool { return strings.TrimFunc(s, isDigit) == "" }
+
+func isDigit(r rune) bool { return '0' <= r && r <= '9' }
 
 func atClock(day time.Time, clock string) (time.Time, bool) {
 	t, err := time.Parse("15:04:05"[:len(clock)], clock)
@@ -112,7 +139,7 @@ func zone(s string) time.Duration {
 	s = strings.TrimLeft(s, ":.,0123456789")
 	rest := strings.TrimPrefix(s, " ")
 	end := strings.IndexFunc(rest, func(r rune) bool {
-		return !strings.ContainsRune("+-:", r) && (r < '0' || r > '9') && (r < 'A' || r > 'Z')
+		return !strings.ContainsRune("+-:", r) && !isDigit(r) && (r < 'A' || r > 'Z')
 	})
 	if end >= 0 {
 		rest = rest[:end]

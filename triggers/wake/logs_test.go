@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"compress/gzip"
 	"errors"
+	"io/fs"
+	"slices"
 	"strings"
 	"testing"
 
@@ -152,6 +154,28 @@ func TestLogWithAStrayByte(t *testing.T) {
 		})
 		if !errors.Is(err, wake.ErrStrayBytes) || got != strings.ToValidUTF8(log, "\ufffd") {
 			t.Errorf("%s: %q, %v", name, got, err)
+		}
+	}
+}
+
+func TestLogBlocks(t *testing.T) {
+	log := "no time\n" + strings.Repeat("2026-01-02 10:59:59 a\n", 200) + "2026-01-02 11:00:00 b\n2026-01-02 10:00:00 \xff\n"
+	w := waketest.New(t, map[string]string{"/log": log})
+	for _, tt := range []struct {
+		result, err error
+		sizes       []int
+	}{
+		{nil, wake.ErrStrayBytes, []int{1, 128, 72, 1, 1}},
+		{fs.SkipAll, nil, []int{1}},
+		{fs.ErrClosed, fs.ErrClosed, []int{1}},
+	} {
+		var sizes []int
+		err := w.EachLogBlock("/log", func(lines []wake.LogLine) error {
+			sizes = append(sizes, len(lines))
+			return tt.result
+		})
+		if !errors.Is(err, tt.err) || !slices.Equal(sizes, tt.sizes) {
+			t.Errorf("with the result %v: %v, %v", tt.result, sizes, err)
 		}
 	}
 }

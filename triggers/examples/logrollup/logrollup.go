@@ -110,20 +110,10 @@ var (
 // countLines returns the totals of a log by YYYY-MM-DD/HH, and the line that identifies its part.
 func countLines(c *wake.Context, file string) (hours map[string]*count, first string, err error) {
 	hours = map[string]*count{}
-	// A script pays for each variable of a function that it calls, so the lines are counted in blocks.
-	var block []wake.LogLine
-	add := func() {
-		first = countBlock(hours, first, block)
-		block = block[:0]
-	}
-	err = c.EachLogLine(file, func(line wake.LogLine) error {
-		block = append(block, line)
-		if len(block) == blockLines {
-			add()
-		}
+	err = c.EachLogBlock(file, func(block []wake.LogLine) error {
+		first = countBlock(countOf(hours, block[0].Time), first, block)
 		return nil
 	})
-	add()
 	if errors.Is(err, wake.ErrStrayBytes) { // they change no count, and nobody can save a live log again
 		c.Log(err)
 		return hours, first, nil
@@ -137,23 +127,15 @@ func countLines(c *wake.Context, file string) (hours map[string]*count, first st
 	return hours, first, err
 }
 
-const blockLines = 128
-
-// countBlock adds lines to the totals, and returns the line that identifies the part so far.
-func countBlock(hours map[string]*count, first string, block []wake.LogLine) string {
-	var n *count // of the hour that begins at from, in Unix seconds
-	var from int64
+// countBlock adds lines to the totals, and returns the line that identifies the part so far. The
+// loop calls nothing, so a script runs it as bytecode.
+func countBlock(n *count, first string, block []wake.LogLine) string {
+	n.lines += len(block)
 	for i := range block {
-		line := &block[i]
-		if first == "" || line.First {
-			first = line.Text
+		if first == "" || block[i].First {
+			first = block[i].Text
 		}
-		if at := line.Time.Unix(); n == nil || at < from || at >= from+3600 {
-			n, from = countOf(hours, line.Time), line.Time.Truncate(time.Hour).Unix()
-		}
-
-		n.lines++
-		switch line.Level {
+		switch block[i].Level {
 		case "error":
 			n.errors++
 		case "warning":
