@@ -65,7 +65,7 @@ func (c *Context) Grep(name, expr string, each func(Match) error) error {
 // EachCSV detects the separator (comma, semicolon, tab, vertical bar, or the one in a "sep=" line)
 // and a title above the header. An unnamed column is called "columnN", counting from 1, and a
 // repeated name becomes "name_2". Leading spaces are dropped if every separator is followed by a
-// space; trailing spaces are kept.
+// space, apart from a few before a quote; trailing spaces are kept.
 //
 // The call's log says what is skipped: a title, labels and comments above the header, and below it
 // comments and a footer. A line near the end begins a footer if it has the sum of a column, begins

@@ -96,6 +96,7 @@ func TestUnusualCSV(t *testing.T) {
 		{"a,a,a_2,\n1,2,3,4\n", "[map[a:1 a_2:3 a_3:2 column4:4]]"},
 		{",name,city\nx,Ada,Ulm\ny,Bob,Bonn\n", "[map[city:Ulm column1:x name:Ada] map[city:Bonn column1:y name:Bob]]"},
 		{"name, city\n\"Doe, Ann\", \"Ulm\"\n  \nBob, Bonn\n", "[map[city:Ulm name:Doe, Ann] map[city:Bonn name:Bob]]"},
+		{"a, b\nx,\"y, z\"\nu, v\n", "[map[a:x b:y, z] map[a:u b:v]]"},
 		{"word\nhello\n", "[map[word:hello]]"},
 		{"sep=;\n", "[]"},
 		{"a;b\n", "[]"},

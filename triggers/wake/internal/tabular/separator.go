@@ -109,16 +109,23 @@ func hasSeparator(record []string, own rune) bool {
 	return false
 }
 
-// spaced reports whether every separator outside quotes is followed by a space. In that case it is
-// either punctuation in prose, or the space is part of the separator.
+// spaced reports whether every separator outside quotes is followed by a space, apart from a few
+// before a quote. It is then either punctuation in prose, or the space is part of the separator.
 func spaced(sample []byte, comma rune) bool {
 	quoted, after := false, false
+	spaces, quotes := 0, 0 // after a separator
 	for _, c := range string(sample) {
-		if after && c != ' ' {
+		switch {
+		case !after:
+		case c == ' ':
+			spaces++
+		case c == '"':
+			quotes++
+		default:
 			return false
 		}
 		quoted = quoted != (c == '"')
 		after = c == comma && !quoted
 	}
-	return comma != '\t' && !after
+	return comma != '\t' && !after && spaces >= 2*quotes
 }
