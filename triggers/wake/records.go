@@ -85,8 +85,8 @@ func (c *Context) EachCSV(name string, each func(row map[string]string) error) e
 	return c.EachRow(name, TableOptions{}, each)
 }
 
-// EachRow is like [Context.EachCSV], but can be told the separator, the header's line and the length
-// of the footer, or that there is none of either. Invalid options fail with fs.ErrInvalid.
+// EachRow is like [Context.EachCSV], but can be told the separator, the header's line and the
+// length of the footer, or that there is none of either. Invalid options fail with fs.ErrInvalid.
 func (c *Context) EachRow(name string, options TableOptions, each func(row map[string]string) error) error {
 	return c.table(name, options, false, func(t *table) error { return t.each(each) })
 }

@@ -114,7 +114,7 @@ func countLines(c *wake.Context, file string) (hours map[string]*count, first st
 		first = countBlock(countOf(hours, block[0].Time), first, block)
 		return nil
 	})
-	if errors.Is(err, wake.ErrStrayBytes) { // they change no count, and nobody can save a live log again
+	if errors.Is(err, wake.ErrStrayBytes) { // they change no count
 		c.Log(err)
 		return hours, first, nil
 	}

@@ -81,7 +81,7 @@ func (b *Body) IsFooter(lines []Row) bool {
 		}
 		return !isSparse || b.Rows < minEvidence || !b.hasLabel(r) && !b.hasSum(r)
 	}
-	mayBeList := width == 2 && len(lines) >= b.Rows || b.Rows == 0 && len(lines) > 1 // below its labels
+	mayBeList := width == 2 && len(lines) >= b.Rows || b.Rows == 0 && len(lines) > 1
 	return lines[0].Gap && !b.spaced && !mayBeList && len(lines) <= maxFooter && !slices.ContainsFunc(lines, mayBeRow)
 }
 
