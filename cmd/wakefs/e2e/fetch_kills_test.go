@@ -26,10 +26,11 @@ func Handle(c *wake.Context, e wake.Event) error {
 `
 
 // How often a batch logs in. fetch lists, copies and looks again, and then looks, renames, reads,
-// deletes and cleans up. deliver looks for earlier attempts, uploads, renames, and cleans up.
+// deletes and cleans up. deliver looks for earlier attempts, uploads, looks, renames the witness
+// and the files, and cleans up.
 const (
 	fetchLogins   = 8
-	deliverLogins = 4
+	deliverLogins = 6
 )
 
 // A conveyor takes files from a share through a function to an SFTP server.

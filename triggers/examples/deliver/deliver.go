@@ -25,8 +25,6 @@
 //wake:allow write ${State}
 //wake:allow read ${In}
 //wake:allow run rclone
-//wake:allow run sh
-//wake:allow loopback
 //wake:allow tcp ${Server}
 //wake:secret ${Password}
 //wake:budget cpu=6h wall=24h read=8TiB write=8TiB ops=10000000
@@ -187,7 +185,7 @@ func (c *call) step() error {
 		c.at.Warned = true
 		err = c.report()
 	case c.at.Uploaded != "":
-		err = c.remote.WithOneLogin(c.publish)
+		err = c.publish()
 	case c.at.Spent != "" || c.at.Hidden == "":
 		err = c.cleanUp()
 	default:

@@ -19,7 +19,12 @@ func (r *Remote) runWith(names []string, toBegin time.Duration, args ...string) 
 	}
 
 	res := &output{now: r.c.Now, limit: r.stallLimit(), toBegin: toBegin, advanced: r.c.Now()}
-	err := r.execute(names, args, res)
+	cmd := r.c.Command("rclone", append(args, "--stats", "1s")...)
+	cmd.Env = r.env
+	cmd.Stdin = strings.NewReader(strings.Join(names, "\n"))
+	cmd.Stdout = writerFunc(res.writeStdout)
+	cmd.Stderr = writerFunc(res.writeStderr)
+	err := cmd.Run()
 
 	exit, hasExited := errors.AsType[*wake.ExitError](err)
 	res.failed = hasExited && exit.Signal == ""
@@ -36,23 +41,6 @@ func (r *Remote) runWith(names []string, toBegin time.Duration, args ...string) 
 		r.reached = true
 	}
 	return res, nil
-}
-
-// execute runs a command in the session if it can, and otherwise as a program of its own.
-func (r *Remote) execute(names, args []string, res *output) error {
-	if r.session != nil {
-		if request := r.requestFor(names, args); request != "" {
-			return r.ask(request, res)
-		}
-		r.endSession()
-	}
-
-	cmd := r.c.Command("rclone", append(args, "--stats", "1s")...)
-	cmd.Env = r.env
-	cmd.Stdin = strings.NewReader(strings.Join(names, "\n"))
-	cmd.Stdout = writerFunc(res.writeStdout)
-	cmd.Stderr = writerFunc(res.writeStderr)
-	return cmd.Run()
 }
 
 // stallLimit is how long rclone may show no progress. It shows none while it lists one folder, so

@@ -25,7 +25,6 @@ type Remote struct {
 	env     []string      // nil until the first command
 	age     time.Duration // of the event
 	reached bool          // a login has succeeded
-	session *session      // see WithOneLogin; nil after a failure
 }
 
 // A File is a file on a server.
@@ -130,28 +129,20 @@ func (r *Remote) move(folder string, names []string, to, ifTaken string) (Failur
 // that it is given. But its backend combine reaches both from the top, with one login. That needs
 // a login that has worked, since at the top of SMB a wrong password would be tried for each file.
 func (r *Remote) endsOfMove(folder, to string) (source, target string) {
-	source, target = fromTop("from", folder), fromTop("into", to)
+	from, into := strings.Trim(folder, "/"), strings.Trim(to, "/")
 	hasLogins := r.server.Kind == "sftp" || r.server.Kind == "smb"
-	haveSameTop := path.IsAbs(folder) == path.IsAbs(to) && source != "" && target != ""
+	haveSameTop := path.IsAbs(folder) == path.IsAbs(to) && fs.ValidPath(from) && fs.ValidPath(into)
 	if !hasLogins || !r.reached || !haveSameTop || !r.CanRename(folder, to) {
 		return r.at(folder), secondName + ":" + r.asFolder(to)
 	}
-	return source, target
-}
 
-const combine = ":combine,"
-
-// fromTop returns a name for a folder that shares the login of the server's top, or "". Each end of
-// a move has its own backend with its own name, so that neither folder lies in the other.
-func fromTop(name, folder string) string {
-	top, below := remoteName+":", strings.Trim(folder, "/")
-	if !fs.ValidPath(below) {
-		return ""
-	}
+	top := remoteName + ":"
 	if path.IsAbs(folder) {
 		top += "/"
 	}
-	return fmt.Sprintf(combine+"upstreams='%s=%s':%[1]s/%[3]s", name, top, below)
+	// Each end has its own backend with its own name, so that neither folder lies in the other.
+	const end = ":combine,upstreams='%s=%s':%[1]s/%[3]s"
+	return fmt.Sprintf(end, "from", top, from), fmt.Sprintf(end, "into", top, into)
 }
 
 // Delete removes files.
