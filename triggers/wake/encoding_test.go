@@ -64,6 +64,9 @@ func TestEncodings(t *testing.T) {
 		want := fmt.Sprintf("line %d is not UTF-8 text", tt.line)
 		const advice = "; save the file as UTF-8, or set the function's Encoding (Context.SetEncoding)"
 		for reader, got := range readers(w.Context) {
+			if reader == "EachLogLine" && tt.name != "utf-16le" { // see TestLogWithAStrayByte
+				continue
+			}
 			if !strings.Contains(got, want) || !strings.HasSuffix(got, advice) {
 				t.Errorf("%s of %s: %.200s", reader, tt.name, got)
 			}
@@ -139,7 +142,7 @@ func TestBytesThatAnEncodingLacks(t *testing.T) {
 			t.Fatal(err)
 		}
 		for reader, got := range readers(w.Context) {
-			if !strings.Contains(got, tt.want) {
+			if reader != "EachLogLine" && !strings.Contains(got, tt.want) {
 				t.Errorf("%s of %q as %s: %s", reader, tt.file, tt.name, got)
 			}
 		}

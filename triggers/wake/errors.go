@@ -32,8 +32,6 @@ var (
 	ErrImageTooLarge = errors.New("image has too many pixels")
 	// ErrFormat means that a file is malformed, or is not in a format that the helper reads.
 	ErrFormat = errors.New("not in the expected format")
-	// ErrStrayBytes means that EachLogLine has delivered all lines, but some were not text.
-	ErrStrayBytes = errors.New("a line has bytes that are not text")
 )
 
 // Permanent marks an error that no retry can cure. If a handler returns it, or an error that wraps

@@ -2,14 +2,10 @@ package wake
 
 import (
 	"bufio"
-	"cmp"
 	"io/fs"
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
-
-	"golang.org/x/text/encoding/unicode"
 )
 
 // A LogLine is a parsed line of a log file.
@@ -34,8 +30,7 @@ const maxLogLine = 64 << 10
 // an access log, status 5xx is an error, 4xx is a warning, and other statuses have no level.
 //
 // Encodings, compression and errors from each are handled as in [Context.EachLine]. But a log
-// records whatever others send, so reading goes on after bytes that are not text. They become
-// U+FFFD, and after the last line the error is both ErrFormat and [ErrStrayBytes].
+// records whatever others send, so a byte that is not text is no error. In UTF-8, it stays.
 func (c *Context) EachLogLine(name string, each func(line LogLine) error) error {
 	info, err := c.Stat(name) // for the year, which syslog omits
 	if err != nil {
@@ -43,16 +38,8 @@ func (c *Context) EachLogLine(name string, each func(line LogLine) error) error 
 	}
 	read := func(r *bufio.Reader) error {
 		var last time.Time
-		var stray error
-		isDecoded := encodingOf(c.encodingName()) != unicode.UTF8 // which has replaced such bytes
-		err := lines(r, maxLogLine, func(n int, b []byte) error {
+		return lines(r, maxLogLine, func(_ int, b []byte) error {
 			l := LogLine{Text: string(b)}
-			if !utf8.Valid(b) || isDecoded && strings.Contains(l.Text, "\ufffd") {
-				l.Text = strings.ToValidUTF8(l.Text, "\ufffd")
-				if stray == nil && len(b) < maxLogLine { // otherwise a character may have been cut
-					stray = &badRecord{&contextError{notText(n, c.encodingName(), "").Error(), ErrStrayBytes}}
-				}
-			}
 			if t, ok := logTime(l.Text, info.ModTime()); ok {
 				l.First = last.IsZero()
 				last = t
@@ -60,7 +47,6 @@ func (c *Context) EachLogLine(name string, each func(line LogLine) error) error 
 			l.Time, l.Level = last, logLevel(l.Text)
 			return each(l)
 		})
-		return cmp.Or(err, stray)
 	}
 	return c.decode(name, func(_ source, r *bufio.Reader) error { return c.readText(r, true, read) })
 }

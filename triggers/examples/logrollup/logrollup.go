@@ -114,10 +114,6 @@ func countLines(c *wake.Context, file string) (hours map[string]*count, first st
 		first = countBlock(countOf(hours, block[0].Time), first, block)
 		return nil
 	})
-	if errors.Is(err, wake.ErrStrayBytes) { // they change no count
-		c.Log(err)
-		return hours, first, nil
-	}
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, wake.ErrFormat) {
 		c.Log("not counted:", err) // it was removed, or is not valid gzip or text
 	}

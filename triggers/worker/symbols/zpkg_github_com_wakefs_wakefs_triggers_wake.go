@@ -35,7 +35,6 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"ErrNotSupported":  reflect.ValueOf(&wake.ErrNotSupported).Elem(),
 		"ErrQuota":         reflect.ValueOf(&wake.ErrQuota).Elem(),
 		"ErrReadOnly":      reflect.ValueOf(&wake.ErrReadOnly).Elem(),
-		"ErrStrayBytes":    reflect.ValueOf(&wake.ErrStrayBytes).Elem(),
 		"EventTypes":       reflect.ValueOf(wake.EventTypes),
 		"Every":            reflect.ValueOf(wake.Every),
 		"FilesDir":         reflect.ValueOf(constant.MakeFromLiteral("\"/.function\"", token.STRING, 0)),
