@@ -62,5 +62,6 @@
 // The past of a replaced file also needs the permissions of its newest version, and that of a moved
 // one a way to its present folder. Where those are no longer known, only the owner may read it. A
 // save by rename, create and remove counts as a replacement if one process does it within ten
-// seconds. A deleted folder whose name is taken gets "~" and a number.
+// seconds. A deleted folder whose name is taken gets "~" and a number. What a colleague moves out
+// of another user's folder counts as deleted there; see past_takenout.go.
 package state

@@ -20,7 +20,7 @@ const (
 	NamedSnapshot HoldKind = iota + 1
 	AutomaticSnapshot
 	CallRecord    // a call of a function changed something
-	RemovalRecord // a program removed, replaced or emptied something
+	RemovalRecord // a program removed, replaced, emptied or took out something
 	UndoRecord    // an undo
 	StepRecord    // the first step of an undo that restores a large file in several
 )
@@ -134,7 +134,7 @@ type File struct {
 	Exists  bool   // it had one afterwards
 	Edited  bool   // the Tx created it, or changed its content or attributes
 	// Before is the inode in the past that shows the file as it was before the Tx, or 0. For a
-	// directory, it is set only if that was removed, and is its folder in the trash.
+	// directory, it is set only if that was removed or taken out, and is its folder in the trash.
 	Before fs.Ino
 
 	edited fs.TxNum // its inodeHistory.Edited after the Tx
@@ -147,14 +147,19 @@ func (f *File) pinned() bool { return f.Existed && f.from == 0 }
 func (h *Hold) IsSnapshot() bool { return h.Kind == NamedSnapshot || h.Kind == AutomaticSnapshot }
 
 // IsDeletion reports whether the hold is of a program that did nothing but remove names, or the
-// object of a directory.
+// object of a directory, or take files out of a domain.
 func (h *Hold) IsDeletion() bool {
-	return h.deletedOnlyObject() || h.Kind == RemovalRecord && len(h.Steps) > 0 &&
+	return h.deletedOnlyObject() || h.onlyTookOut() || h.Kind == RemovalRecord && len(h.Steps) > 0 &&
 		!slices.ContainsFunc(h.Steps, func(s Step) bool { return s.Kind != StepRemove })
 }
 
-// Paths returns every path that an undo record's Tx changed, sorted.
+// Paths returns every path that an undo record's Tx changed, sorted. What was only taken out counts
+// as deleted at its former path.
 func (h *Hold) Paths() []string {
+	if h.onlyTookOut() {
+		return []string{h.Steps[0].OldPath}
+	}
+
 	var list []string
 	for i := range h.Steps {
 		list = append(list, h.Steps[i].Path, h.Steps[i].OldPath)

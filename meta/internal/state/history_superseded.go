@@ -48,10 +48,11 @@ func (h *Hold) keptFiles() (versions, deleted []*File) {
 		taken[h.Steps[i].Path] = h.Steps[i].Kind != StepRemove
 	}
 
+	takenOut := h.takenOut()
 	for i := range h.Files {
 		switch f := &h.Files[i]; {
 		case !f.pinned():
-		case f.Exists || taken[f.Path]:
+		case !takenOut[f.Ino] && (f.Exists || taken[f.Path]):
 			versions = append(versions, f)
 		default:
 			deleted = append(deleted, f)

@@ -17,6 +17,8 @@ type pastInode struct {
 	view kv.Reader // has the inode and its records, under the number that they had then
 	n    *inode    // in view
 	at   fs.TxNum  // the hold; 0 for fs.PastIno and the folders of the trash
+
+	takenFrom fs.Ino // of its item in the trash
 }
 
 func inTrash(ino fs.Ino) bool { return ino.Partition() == fs.TrashIno.Partition() }

@@ -81,7 +81,11 @@ func barriersSince(r kv.Reader, ino fs.Ino) (all []acl.Barrier, err error) {
 
 	last, err := s.last.barrier()
 	last.Removed = s.named == nil
-	if err == nil && p.n.IsDir() {
+	switch {
+	case err != nil || !p.n.IsDir():
+	case s.takenOut:
+		last.Default, err = loadACL(p.view, p.n.Ino, acl.Default)
+	default:
 		last.Default, err = lastDefault(r, p.n.Ino)
 	}
 	all = append(all, last)

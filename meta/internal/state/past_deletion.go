@@ -36,7 +36,7 @@ func deletionXattr(r kv.Reader, id fs.Ino) ([]byte, error) {
 		return nil, err
 	}
 	deletedOnlyIt := h.IsDeletion() && len(h.Steps) == 1 && len(h.Files) == 1 && h.Steps[0].Ino == it.ino
-	if !deletedOnlyIt || h.UndoneBy != 0 {
+	if !deletedOnlyIt || h.onlyTookOut() || h.UndoneBy != 0 {
 		return nil, fs.KindNoAttr
 	}
 

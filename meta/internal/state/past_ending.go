@@ -17,7 +17,7 @@ func endingOf(r kv.Reader, ino fs.Ino) (e fs.Ending, err error) {
 	record := p.at
 	if p.n.IsDir() {
 		e, err = lastQuota(r, p.n)
-	} else {
+	} else if p.takenFrom == 0 {
 		e.Replaced, err = wasReplaced(r, p.n.Ino)
 	}
 	if err == nil && p.n.IsDir() && inTrash(ino) {

@@ -166,6 +166,7 @@ type since struct {
 	named      *inode  // the present inode, if it has a name
 	successor  *rights // of the file that has replaced it, if any
 	deleted    bool    // neither it nor a successor has a name
+	takenOut   bool    // it only counts as deleted; see past_takenout.go
 	// unknown is set for a folder of the trash if history has lost the end of its directory, and
 	// for a replaced file if the series has left its name.
 	unknown bool
@@ -174,6 +175,10 @@ type since struct {
 func (p *pastInode) since(r kv.Reader) (s since, err error) {
 	s.then, err = rightsOf(p.view, p.n)
 	if err != nil {
+		return s, err
+	}
+	if s.takenOut, err = isOutside(r, p.n.Ino, p.takenFrom); s.takenOut || err != nil {
+		s.last, s.deleted = s.then, true
 		return s, err
 	}
 	s.last, s.named, err = lastRights(r, p.n.Ino)

@@ -32,6 +32,8 @@ type item struct {
 	record fs.TxNum // the undo record that holds a file; folderRecord for a folder
 	ino    fs.Ino   // the inode that it stands for
 
+	takenFrom fs.Ino // see past_takenout.go; release 0.10.0 did not store it
+
 	// The rest is for folders.
 	superseded     bool
 	entries        uint64
@@ -57,12 +59,16 @@ func (it *item) append(b []byte) []byte {
 	return fs.AppendRecord(b, func(b []byte) []byte {
 		b = fs.AppendUint(fs.AppendBytes(fs.AppendUint(b, it.parent&maxIno), it.name), it.list)
 		b = fs.AppendUint(fs.AppendUint(b, it.record+1), it.ino)
-		if it.record != folderRecord {
+		if it.record != folderRecord && it.takenFrom == 0 {
 			return b
 		}
 		b = fs.AppendUint(fs.AppendBool(b, it.superseded), it.entries)
 		b = fs.AppendBytes(fs.AppendUint(fs.AppendUint(fs.AppendUint(b, it.mode), it.uid), it.gid), it.acl)
-		return fs.AppendUint(fs.AppendInt(b, it.time), it.changed)
+		b = fs.AppendUint(fs.AppendInt(b, it.time), it.changed)
+		if it.takenFrom == 0 {
+			return b
+		}
+		return fs.AppendUint(b, it.takenFrom)
 	})
 }
 
@@ -72,7 +78,7 @@ func (it *item) decode(d *fs.Decoder) {
 		parent: trashIno(r.Uint()), name: r.String(), list: trashList(r.Uint()), record: fs.TxNum(r.Uint() - 1),
 		ino: fs.Ino(r.Uint()), superseded: r.Bool(), entries: r.Uint(),
 		mode: r.Uint32(), uid: r.Uint32(), gid: r.Uint32(), acl: bytes.Clone(r.Bytes()),
-		time: r.Int(), changed: fs.TxNum(r.Uint()),
+		time: r.Int(), changed: fs.TxNum(r.Uint()), takenFrom: fs.Ino(r.Uint()),
 	}
 	join(d, &r)
 }
@@ -240,13 +246,16 @@ func (t *txn) subfolder(parent fs.Ino, n *inode) (fs.Ino, error) {
 }
 
 // addToTrash adds the state of n before the Tx, when it had the name at. It returns the item, or 0
-// for a directory that was not removed.
+// for a directory that was neither removed nor taken out.
 func (t *txn) addToTrash(n *inode, at nameIn) (fs.Ino, error) {
-	if n.IsDir() && !n.dropped {
+	if n.IsDir() && !n.hasLeft() {
 		return 0, nil
 	}
 	if n.IsDir() {
 		id, err := t.trashFolder(n.Ino)
+		if err == nil && n.takenFrom != 0 {
+			err = t.markTakenOut(id, n.takenFrom)
+		}
 		if err != nil {
 			return 0, err
 		}
@@ -257,8 +266,8 @@ func (t *txn) addToTrash(n *inode, at nameIn) (fs.Ino, error) {
 	if err != nil {
 		return 0, err
 	}
-	it := item{parent: parent, name: at.name, list: overwritten, record: t.num, ino: n.Ino}
-	if n.dropped {
+	it := item{parent: parent, name: at.name, list: overwritten, record: t.num, ino: n.Ino, takenFrom: n.takenFrom}
+	if n.hasLeft() {
 		it.list = listed
 	}
 	return t.addItem(&it)
@@ -296,7 +305,7 @@ func (it *item) folder(id fs.Ino, list ...xattr) pastInode {
 	}
 	n.Xattrs, n.HasXattr = uint64(len(list)), len(list) > 0
 	v.Set(key1(nil, tagInode, n.Ino), n.append(nil))
-	p := pastInode{attr: n.Attr, view: v, n: n}
+	p := pastInode{attr: n.Attr, view: v, n: n, takenFrom: it.takenFrom}
 	p.attr.Ino, p.attr.Parent = id, it.parent
 	return p
 }
@@ -312,6 +321,12 @@ func findInTrash(r kv.Reader, id fs.Ino) (pastInode, error) {
 	p, err := findAt(r, it.record, it.ino)
 	if err != nil {
 		return p, err
+	}
+	if it.takenFrom != 0 {
+		p.takenFrom, p.attr.Now = it.takenFrom, 0
+		if err := p.compareWithNow(r); err != nil {
+			return p, err
+		}
 	}
 	held, _, err := getPin(r, it.ino, it.record)
 	p.attr.Ino, p.attr.Parent, p.attr.Nlink, p.attr.Ctime = id, it.parent, 1, held.time

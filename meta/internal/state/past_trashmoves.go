@@ -69,6 +69,9 @@ func (s *moveSearch) check(id fs.Ino) error {
 	if err != nil || it.record != folderRecord {
 		return err
 	}
+	if takenOut, err := isOutside(s.r, it.ino, it.takenFrom); takenOut || err != nil {
+		return err
+	}
 	n, err := getInode(s.r, it.ino)
 	if err == fs.KindNotFound {
 		return nil

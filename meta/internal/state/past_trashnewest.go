@@ -79,8 +79,12 @@ func (s *newestSearch) read(folder, dir fs.Ino) error {
 		if err != nil {
 			return false, dangling(err, e.id)
 		}
+		takenOut, err := isOutside(s.r, it.ino, it.takenFrom)
+		if err != nil {
+			return false, err
+		}
 		n, err := getInode(s.r, it.ino)
-		if err == nil && n.Nlink > 0 {
+		if err == nil && n.Nlink > 0 && !takenOut {
 			s.queue = append(s.queue, loss{folder: e.id, dir: it.ino})
 		} else {
 			e.record = it.changed

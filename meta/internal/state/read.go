@@ -162,6 +162,14 @@ func GetXattr(r kv.Reader, ino fs.Ino, name string) ([]byte, error) {
 	if name == fs.QuotaXattr {
 		return quotaXattr(r, ino)
 	}
+	if name == fs.DomainXattr && !ino.IsPast() {
+		value, err := domainXattr(r, ino)
+		return value, wrapErr("getxattr", "", err)
+	}
+	if name == fs.GivenToXattr && !ino.IsPast() {
+		value, err := givenToXattr(r, ino)
+		return value, wrapErr("getxattr", "", err)
+	}
 	cred, mask, asks := fs.ParseAccessXattr(name)
 	if asks && ino.IsPast() {
 		return []byte{}, wrapErr("access", "", accessPast(r, ino, &cred, mask))

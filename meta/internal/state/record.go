@@ -30,6 +30,7 @@ type inode struct {
 	purged    bool     // hid it from the existing holds
 	heldBy    fs.TxNum // the StepRecord of an undo that it completed, or noHold
 	savedAt   nameIn   // removed it as a backup file; this was its name before the save
+	takenFrom fs.Ino   // took it out of the domain of this directory
 	youngest  fs.TxNum // the latest birth among the records that it replaced
 
 	anchor *fs.Anchor // that it has lost with its last name in this Tx
@@ -73,6 +74,9 @@ type inodeHistory struct {
 	// Replaces is the file whose name this one has taken last, or 0. Nothing else leads from a renamed
 	// file to its earlier versions. Release 0.10.0 did not store it.
 	Replaces fs.Ino
+
+	// Gift needs no history, and release 0.10.0 did not store it. See tree_domains.go.
+	Gift gift
 }
 
 // progress is how far an undo in several steps has restored a file.
@@ -105,15 +109,19 @@ func (h *inodeHistory) append(b []byte) []byte {
 		b = append(b, 0) // an empty record
 	}
 	b = fs.AppendUint(b, h.Creator)
-	if h.Series != 0 || h.ReplacedAs != "" || h.Overwritten != 0 || h.Replaces != 0 {
+	hasGift := h.Gift != gift{}
+	if h.Series != 0 || h.ReplacedAs != "" || h.Overwritten != 0 || h.Replaces != 0 || hasGift {
 		b = fs.AppendBytes(fs.AppendUint(fs.AppendBytes(b, h.Former), h.Series), h.ReplacedAs)
-		if h.Overwritten != 0 || h.Replaces != 0 {
+		if h.Overwritten != 0 || h.Replaces != 0 || hasGift {
 			b = fs.AppendUint(b, h.Overwritten)
 		}
-		if h.Replaces == 0 {
+		if h.Replaces != 0 || hasGift {
+			b = fs.AppendUint(b, h.Replaces)
+		}
+		if !hasGift {
 			return b
 		}
-		return fs.AppendUint(b, h.Replaces)
+		return fs.AppendUint(fs.AppendUint(b, h.Gift.by), h.Gift.to)
 	}
 	if h.Former != "" {
 		return fs.AppendBytes(b, h.Former)
@@ -135,6 +143,7 @@ func (h *inodeHistory) decode(d *fs.Decoder) {
 	h.Series, h.ReplacedAs = fs.Ino(d.Uint()), d.String()
 	h.Overwritten = fs.Version(d.Uint())
 	h.Replaces = fs.Ino(d.Uint())
+	h.Gift = gift{d.Uint32(), d.Uint32()}
 }
 
 func (n *inode) append(b []byte) []byte {

@@ -9,8 +9,8 @@ import (
 // This file keeps the notes of fs/anchor.go with their files. No log of release 0.10.0 or earlier
 // has such notes.
 
-// takeAnchor ends the anchor of an inode that has lost its last name. passAnchor may resume the
-// anchor in the same Tx.
+// takeAnchor ends the anchor of an inode that has lost its last name, or is taken out of a domain.
+// passAnchor may resume the anchor in the same Tx.
 func (t *txn) takeAnchor(n *inode) error {
 	key := NoteKey(fs.AnchorOfNote(n.Ino))
 	value, found, err := t.v.Get(key)

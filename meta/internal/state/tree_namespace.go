@@ -36,6 +36,9 @@ func (t *txn) create(op *fs.Create, r *fs.OpResult) error {
 	if !n.IsDir() {
 		n.Creator = t.actor()
 	}
+	if n.Gift, err = t.giftIn(dir); err != nil {
+		return err
+	}
 	t.inheritGroup(dir, n)
 	if err := t.inheritMode(dir, n, op.Umask); err != nil {
 		return err

@@ -33,6 +33,9 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 	if err := t.mayCrossQuotas(&m, op.Exchange); err != nil {
 		return err
 	}
+	if err := t.crossDomains(&m, op.Exchange); err != nil {
+		return err
+	}
 	if err := t.adaptToPlace(&m, op.Exchange); err != nil {
 		return err
 	}

@@ -194,7 +194,7 @@ func (u *txUndo) writeUndoRecord() error {
 		if (n.data || n.edited) && !n.reverted {
 			n.restore = progress{}
 		}
-		lostContent := n.dropped || n.emptied || n.reimplied && n.Implied
+		lostContent := n.hasLeft() || n.emptied || n.reimplied && n.Implied
 		if mayLose && !j.wanted && lostContent {
 			var err error
 			if j.wanted, err = u.worthRecording(n); err != nil {
@@ -254,7 +254,7 @@ func (u *txUndo) newRecord() (Hold, error) {
 	}
 	for _, n := range u.inodes.list {
 		appeared := !n.was.named && n.Nlink > 0
-		changed := n.edited || n.reimplied || n.dropped || appeared
+		changed := n.edited || n.reimplied || n.hasLeft() || appeared
 		if changed && !ofUpload[n.Ino] {
 			f, err := u.recordFile(n, removed[n.Ino])
 			if err != nil {
@@ -502,9 +502,10 @@ func (u *txUndo) planUndo(h *Hold, force bool) (list []reversal, err error) {
 		return nil, nil
 	}
 	var conflicts Conflicts
+	onlyMoved := h.takenOut()
 	for i := range h.Files {
 		f := &h.Files[i]
-		if u.leave[f.Ino] {
+		if u.leave[f.Ino] || onlyMoved[f.Ino] {
 			continue
 		}
 		n, err := u.inode(f.Ino)
@@ -747,7 +748,7 @@ func (u *txUndo) revive(old *inode) *inode {
 	n := &inode{Attr: old.Attr, Target: old.Target, made: true, dirty: true, changed: true}
 	n.Nlink, n.Used, n.HasXattr, n.Former = 0, 0, false, old.Former
 	n.Series, n.Overwritten = old.Series, old.Overwritten
-	n.Replaces = old.Replaces
+	n.Replaces, n.Gift = old.Replaces, old.Gift
 	n.Version = max(n.Version+1, fs.Version(u.tx.Time))
 	n.DataVersion = n.Version
 	n.Pinned = u.c.History.TxNum // any record may hold it

@@ -37,7 +37,11 @@ func (u *txUndo) confine(h *Hold) error {
 	}
 
 	foldersFirst := func(a, b File) int { return cmp.Compare(len(a.Path), len(b.Path)) }
+	onlyMoved := h.takenOut()
 	for _, f := range slices.SortedStableFunc(slices.Values(h.Files), foldersFirst) {
+		if onlyMoved[f.Ino] {
+			continue
+		}
 		if err := apply(f.Ino, f.Path, func(n *inode) error { return u.confineFormer(h, &f, n) }); err != nil {
 			return err
 		}
