@@ -9,6 +9,9 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
+// countedField has the sight of all entries that the question about a deletion has counted.
+const countedField = "counted"
+
 func remove(r *request) (reply, error) {
 	s, err := r.selected()
 	if err != nil {
@@ -22,8 +25,16 @@ func remove(r *request) (reply, error) {
 		return nil, err
 	}
 	command := r.shellFor("rm -r", s.paths...)
-	if !r.confirmed() {
-		text := []string{"This deletes " + describeTree(forecast.Tree) + "."}
+	counted, now := sight(r.field(countedField)), sightOf(forecast.Digest)
+	hasChanged := counted != "" && counted != now
+	if !r.confirmed() || hasChanged {
+		r.PostForm.Set(countedField, string(now))
+		r.PostForm.Del("confirmed")
+		var text []string
+		if hasChanged {
+			text = append(text, "Files have come or gone since you were asked, so nothing was deleted.")
+		}
+		text = append(text, "This deletes "+describeTree(forecast.Tree)+".")
 		text = append(text, r.undoAdvice(&forecast)...)
 		return r.ask("Delete "+s.String()+"?", question{
 			Text: text, Details: s.details(), Command: command,

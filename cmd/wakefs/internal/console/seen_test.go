@@ -26,7 +26,7 @@ func TestFormsActOnWhatTheyShowed(t *testing.T) {
 	t.Parallel()
 	newOffice(t).run(map[string]func(*office){
 		"user": staleUserForm, "file": staleFileForms, "permissions": stalePermissions, "dismiss": staleDismissal,
-		"shown": rejectedFilesAreShown, "rollback": formsStartFromLiveVersion,
+		"shown": rejectedFilesAreShown, "rollback": formsStartFromLiveVersion, "folder": staleFolderDeletion,
 	})
 }
 
@@ -55,6 +55,19 @@ func staleFileForms(o *office) {
 	}
 	question = o.ada.post("/delete"+file, o.ada.get("/files"+file).seen(o.t, "/delete")).seen(o.t, "/delete")
 	o.ada.acts("/delete"+file, "confirmed=yes"+question, "Deleted")
+}
+
+func staleFolderDeletion(o *office) {
+	counted := func(question response) string {
+		return "confirmed=yes&counted=" + regexp.MustCompile(`name="counted" value="(\w+)"`).FindStringSubmatch(question.text)[1]
+	}
+	o.ada.put("/home/ada/growing/sub/first", 204)
+	question := o.ada.post("/delete/home/ada/growing", "").want(o.t, 200, "1 file")
+	o.ada.put("/home/ada/growing/sub/late", 204)
+
+	question = o.ada.post("/delete/home/ada/growing", counted(question)).want(o.t, 200, "2 files")
+	o.ada.reads(200, "/home/ada/growing/sub/late")
+	o.ada.acts("/delete/home/ada/growing", counted(question), "Deleted")
 }
 
 func stalePermissions(o *office) {

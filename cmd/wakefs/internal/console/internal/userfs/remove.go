@@ -2,6 +2,7 @@ package userfs
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"math/rand/v2"
 	"path"
@@ -18,6 +19,8 @@ type Forecast struct {
 	Unkept     int // entries that the flag fs.NoDump keeps out of the trash
 	Unreadable int // files that the user may not copy
 	Foreign    int // entries that would return as copies, with another owner
+	// Digest tells whether the same entries are there at two times.
+	Digest [sha256.Size]byte
 }
 
 // Restorable returns how many of the entries the user could bring back from the trash.
@@ -111,6 +114,7 @@ func (u *FS) Measure(ctx context.Context, paths []string) (f Forecast, err error
 func (u *FS) addToForecast(ctx context.Context, f *Forecast, t *target) error {
 	a := &t.Attr
 	f.add(a)
+	f.Digest = sha256.Sum256(fs.AppendUint(f.Digest[:], a.Ino))
 	if t.unkept {
 		f.Unkept++
 		return nil
