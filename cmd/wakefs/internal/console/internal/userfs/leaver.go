@@ -10,18 +10,19 @@ import (
 )
 
 // HandOver gives the files of a user who has left groups to the owners of the shared folders that
-// she may no longer change. former is her former identity. It lists each folder that she could
-// enter, since a share may be anywhere.
+// she may no longer change. former is her former identity. It visits each folder that she could
+// enter, since a share may be anywhere, but lists none that has no subfolders.
 func (u *FS) HandOver(ctx context.Context, former fs.Cred) error {
 	present, _ := u.account(former.UID)
 	namesLeftGroup := func(e acl.Entry) bool {
 		return e.Tag == acl.NamedGroup && e.Perm&PermWrite != 0 && former.Member(e.ID) && !present.Member(e.ID)
 	}
 
-	var search func(dir string, ino fs.Ino) error
-	search = func(dir string, ino fs.Ino) error {
-		for after, more := "", true; more; {
-			folders, last, err := u.foldersAfter(ctx, ino, after)
+	var search func(dir string, a *fs.Attr) error
+	search = func(dir string, a *fs.Attr) error {
+		hasSubfolders := a.Nlink > 2
+		for after, more := "", hasSubfolders; more; {
+			folders, last, err := u.foldersAfter(ctx, a.Ino, after)
 			if err != nil {
 				return err
 			}
@@ -32,7 +33,7 @@ func (u *FS) HandOver(ctx context.Context, former fs.Cred) error {
 				case f.attr.UID != former.UID && slices.ContainsFunc(f.list, namesLeftGroup):
 					err = u.shareTree(ctx, p, &sharing{leaver: &former}, new(Skipped))
 				case f.permits(&former, PermSearch) && len(p) <= MaxPath:
-					err = search(p, f.attr.Ino)
+					err = search(p, &f.attr)
 				}
 				if err != nil && !IsMissing(err) {
 					return err
@@ -41,7 +42,12 @@ func (u *FS) HandOver(ctx context.Context, former fs.Cred) error {
 		}
 		return nil
 	}
-	return search("/", fs.RootIno)
+
+	root, err := u.Stat(ctx, "/")
+	if err != nil {
+		return err
+	}
+	return search("/", &root)
 }
 
 type guardedFolder struct {
