@@ -96,7 +96,18 @@ func (r *request) mkdirForTeam(p string) (reply, error) {
 	if _, err := r.user.files.Share(r.Context(), p, c, true, way); err != nil {
 		return nil, fmt.Errorf("the folder is made and closed, but share it again: %w", err)
 	}
-	return done(fileURL(p), "The folder is ready, and closed to all but "+name+".", ""), nil
+
+	text := "The folder is ready, and closed to all but " + name + "."
+	a, err := r.user.files.Stat(r.Context(), p)
+	if err != nil {
+		return nil, err
+	}
+	holder, err := r.user.files.GivenTo(r.Context(), a.Ino)
+	if holder != 0 {
+		text += " It is in a shared folder of " + r.user.entryName(acl.Entry{Tag: acl.NamedUser, ID: holder}) +
+			", who can open it too."
+	}
+	return done(fileURL(p), text, ""), err
 }
 
 func grantAccess(r *request) (reply, error) {

@@ -3,6 +3,8 @@ package console
 import (
 	"path"
 	"strings"
+
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/userfs"
 )
 
 func mkdir(r *request) (reply, error) {
@@ -54,11 +56,10 @@ func rename(r *request) (reply, error) {
 	text := "Renamed " + quotedName(from) + " to " + quotedName(to) + "."
 	if to != from {
 		target := func(string) string { return to }
-		copied, err := r.user.files.Move(r.Context(), s.paths, r.confirmed(), target)
-		if err != nil {
+		if _, err := r.user.files.Move(r.Context(), s.paths, userfs.MoveOptions{Anyway: r.confirmed()}, target); err != nil {
 			return r.askIfExposed(err, s, path.Dir(to))
 		}
-		text += r.afterMove(s.paths, target, copied)
+		text += r.afterMove(s.paths, target)
 	}
 	next := fileURL(to)
 	if r.Form.Has("selection") { // from a row

@@ -55,7 +55,8 @@ func move(r *request) (reply, error) {
 
 	r.outlastBrowser()
 	target := func(p string) string { return path.Join(to, path.Base(p)) }
-	copied, err := r.user.files.Move(r.Context(), s.paths, r.confirmed(), target)
+	how := userfs.MoveOptions{Anyway: r.confirmed(), TakesOver: r.Form.Has("reshare")}
+	left, err := r.user.files.Move(r.Context(), s.paths, how, target)
 	if err != nil {
 		return r.askIfExposed(err, s, to)
 	}
@@ -68,31 +69,26 @@ func move(r *request) (reply, error) {
 	result.Undo = moveBack(s, to)
 	var outcome userfs.Reshared
 	if r.Form.Has("reshare") {
-		if outcome, err = r.reshare(s, to); err != nil {
+		if outcome, err = r.reshare(s, to, left); err != nil {
 			return nil, fmt.Errorf("that has moved to %s, but check with whom it is shared: %w", to, err)
 		}
 		result.Text += " That folder's shares replace those of its former one." + leftOut(outcome.Skipped)
+		if outcome.TookOver {
+			result.Text += " The files of others now belong to you."
+		}
 		if result.Undo != nil {
 			result.Undo.Fields.Set("reshare", "yes")
 		}
 	}
-	if copied || outcome.Irreversible {
+	if outcome.TookOver || outcome.Irreversible {
 		result.Undo = nil
 	}
-	result.Text += r.afterMove(s.paths, target, copied)
+	result.Text += r.afterMove(s.paths, target)
 	return result, nil
 }
 
 // afterMove says what a move has meant for colleagues. The new paths must be in one folder.
-func (r *request) afterMove(paths []string, target func(string) string, copied bool) (text string) {
-	if copied {
-		advice, keeps := r.trashAdvice()
-		if keeps {
-			advice = "Their owner finds them in the trash of their former folder."
-		}
-		text = " You now have copies of the files of others, and the originals are deleted. " + advice
-	}
-
+func (r *request) afterMove(paths []string, target func(string) string) (text string) {
 	moved := map[string][]string{} // by the former folder
 	for _, p := range paths {
 		moved[path.Dir(p)] = append(moved[path.Dir(p)], target(p))
@@ -101,12 +97,12 @@ func (r *request) afterMove(paths []string, target func(string) string, copied b
 	for former, now := range moved {
 		out, err := r.user.files.LockedOut(r.Context(), former, now)
 		if err != nil {
-			return text + " Check whether colleagues still reach their shares: " + r.user.Explain(err)
+			return " Check whether colleagues still reach their shares: " + r.user.Explain(err)
 		}
 		lockedOut = append(lockedOut, out...)
 	}
 	if len(lockedOut) > 0 {
-		text += " The new folder is closed to " + r.user.entryNames(lockedOut) +
+		text = " The new folder is closed to " + r.user.entryNames(lockedOut) +
 			", who can no longer open what is shared with them. Share it again to let them in."
 	}
 	return text

@@ -19,6 +19,7 @@ func TestOwnerDecides(t *testing.T) {
 		"nested share": colleagueKeepsWhatHeMayChange, "one file": ownerSharesColleaguesFile,
 		"homes": homesStayWithTheirUsers, "former member": formerMemberLosesHisFiles,
 		"take out": takenOutFilesAreInTrash, "no account": strangerLosesHisFiles,
+		"given": ownerDecidesAboutWhatIsGiven, "take over": moverResharesWhatHeTakesOut,
 	})
 }
 
@@ -71,10 +72,13 @@ func shareLeavesLinkedFiles(o *office) {
 
 func ownerOpensNothingPrivate(o *office) {
 	o.adaShares("/secrets", "bob")
-	o.bob.put("/secrets/diary", 204)
-	o.chmod("/secrets/diary", 0o600)
-	o.bob.acts("/mkdir/secrets", "name=closed&with=bob", "closed to all but")
-	o.bob.put("/secrets/closed/HIDDEN", 204)
+	o.folderOf(0, "/pool", 0o777)
+	o.bob.put("/pool/diary", 204)
+	o.bob.put("/pool/closed/HIDDEN", 204)
+	o.chmod("/pool/diary", 0o600)
+	o.chmod("/pool/closed", 0o700)
+	o.move(adaID, "/pool/diary", "/secrets/diary")
+	o.move(adaID, "/pool/closed", "/secrets/closed")
 
 	o.ada.acts("/grant/secrets", "with=eve&confirmed=yes", "can decide about /secrets/closed, /secrets/diary.")
 	o.ada.acts("/grant/secrets", "with=bob&confirmed=yes", "Who can change something: bob (closed).")
@@ -85,6 +89,26 @@ func ownerOpensNothingPrivate(o *office) {
 
 	o.admin.acts("/revoke/secrets", "with=bob&confirmed=yes", "the owner: eve.")
 	o.wantOwnerOfAll(adaID, "/secrets/diary", "/secrets/closed/HIDDEN")
+}
+
+func ownerDecidesAboutWhatIsGiven(o *office) {
+	o.adaShares("/given", "bob")
+	o.bob.put("/home/bob/private/file", 204)
+	o.bob.put("/given/created", 204)
+	o.chmod("/home/bob/private/file", 0o600)
+	o.chmod("/home/bob/private", 0o700)
+	o.chmod("/given/created", 0o600)
+	o.move(bobID, "/home/bob/private", "/given/moved")
+	o.bob.acts("/mkdir/given", "name=closed&with=bob", "a shared folder of ada, who can open it too")
+	o.bob.put("/given/closed/file", 204)
+	files := []string{"/given/moved/file", "/given/created", "/given/closed/file"}
+
+	o.ada.post("/grant/given", "with=eve").want(o.t, 200, "/given/moved")
+	o.eve.reads(403, files...)
+	o.ada.acts("/grant/given", "with=bob&may=view&confirmed=yes", "Who can change something: nobody.")
+	o.wantOwnerOfAll(adaID, append(files, "/given/moved", "/given/closed")...)
+	o.ada.reads(200, files...)
+	o.bob.post("/put/given/moved/new", "his").want(o.t, 403, "")
 }
 
 func scriptKeepsItsOwner(o *office) {
@@ -191,27 +215,41 @@ func strangerLosesHisFiles(o *office) {
 func takenOutFilesAreInTrash(o *office) {
 	o.adaShares("/plan", "office")
 	o.ada.put("/plan/contracts/signed/a", 204)
-	o.ada.put("/plan/taken", 204)
-	o.ada.put("/plan/locked/a", 204)
-	o.chmod("/plan/locked/a", 0o600)
+	o.ada.put("/plan/contracts/locked", 204)
+	o.ada.put("/plan/note", 204)
+	o.chmod("/plan/contracts/locked", 0o600)
 	o.bob.put("/plan/his", 204)
-	o.bob.put("/home/bob/taken", 204)
-	his, hers := o.inodeOf("/plan/his"), o.inodeOf("/plan/contracts")
 
-	o.bob.post("/move/plan", "item=contracts&item=taken&to=/home/bob").want(o.t, 409, "")
-	o.bob.post("/move/plan", "item=contracts&item=locked&to=/home/bob").want(o.t, 403, "ask the owner")
-	o.bob.get("/files/home/bob/contracts").want(o.t, 404, "")
 	o.bob.acts("/rename/plan/contracts", "to=deals", "Renamed")
 	o.bob.acts("/move/plan/his", "to=/home/bob", "Moved")
-	if o.inodeOf("/home/bob/his") != his || o.inodeOf("/plan/deals") != hers {
-		o.t.Error("a move that takes nothing from ada has made a copy")
-	}
-
-	o.bob.acts("/rename/plan/deals", "to=/home/bob/deals", "in the trash of their former folder")
+	o.bob.acts("/move/plan/deals", "to=/home/bob&reshare=on", "now belong to you")
+	o.move(bobID, "/plan/note", "/home/bob/note")
 	o.wantOwnerOfAll(bobID, "/home/bob/deals/signed/a")
-	o.bob.get("/download/home/bob/deals/signed/a").want(o.t, 200, "text")
+	o.bob.reads(403, "/home/bob/deals/locked")
+	o.bob.post("/put/home/bob/deals/signed/a?replace=yes", "his").want(o.t, 204, "")
+
 	o.ada.acts("/revoke/plan", "with=office&confirmed=yes", "No longer")
 	o.ada.get("/trash/plan").want(o.t, 200, "<bdi>deals<")
+	o.ada.get("/trash/plan").want(o.t, 200, "<bdi>note<")
+	o.ada.get("/files/.past/deleted/plan/his").want(o.t, 404, "")
 	o.ada.acts("/restore/.past/deleted/plan/deals", "confirmed=yes", "Restored")
-	o.ada.get("/download/plan/deals/signed/a").want(o.t, 200, "text")
+	o.ada.acts("/restore/.past/deleted/plan/note", "confirmed=yes", "Restored")
+	for _, name := range []string{"/plan/deals/signed/a", "/plan/deals/locked", "/plan/note"} {
+		o.ada.get("/download"+name).want(o.t, 200, "text")
+		o.bob.reads(403, name)
+	}
+}
+
+func moverResharesWhatHeTakesOut(o *office) {
+	o.admin.acts("/mkdir/", "name=first&with=office", "ready")
+	o.admin.acts("/mkdir/", "name=second&with=bob", "ready")
+	o.admin.acts("/grant/second", "with=eve&confirmed=yes", "Shared")
+	o.admin.put("/first/dir/file", 204)
+	o.admin.put("/first/stays/file", 204)
+
+	o.bob.acts("/move/first/stays", "to=/first/dir&reshare=on", "Moved")
+	o.wantOwnerOfAll(0, "/first/dir/stays/file")
+	o.bob.acts("/move/first/dir", "to=/second&reshare=on", "now belong to you")
+	o.eve.reads(200, "/second/dir/file", "/second/dir/stays/file")
+	o.bob.get("/trash/first").want(o.t, 200, "<bdi>dir<")
 }

@@ -92,6 +92,12 @@ func publicLinkEnds(o *office) {
 	o.ada.put(file, 204)
 	o.serves(link, "")
 	o.ada.get("/files"+file).want(o.t, 200, "").lacks(o.t, "Public links")
+
+	link = o.ada.publish(file)
+	o.ada.acts("/grant/home/ada/ends", "with=bob&may=change", "Shared")
+	o.folderOf(bobID, "/taken-by-bob", 0o755)
+	o.move(bobID, file, "/taken-by-bob/scan")
+	o.serves(link, "")
 }
 
 var linkID = regexp.MustCompile(`<tr id="link-(\w+)"><td><bdi>(\w+)`)

@@ -57,8 +57,16 @@ func (u *user) entryNames(entries []acl.Entry) string {
 	return clip(400, strings.Join(slices.Compact(list), ", "))
 }
 
-// reshare makes the sharing of a selection that has moved follow it.
-func (r *request) reshare(s selection, to string) (outcome userfs.Reshared, err error) {
+// reshare makes the sharing of a selection that has moved follow it. left is from Move.
+func (r *request) reshare(s selection, to string, left []userfs.Entry) (outcome userfs.Reshared, err error) {
+	for _, e := range left {
+		hasTaken, err := r.user.files.TakeOver(r.Context(), e)
+		if err != nil {
+			return outcome, err
+		}
+		outcome.TookOver = outcome.TookOver || hasTaken
+	}
+
 	plan, err := r.resharingFor(s, to)
 	if err != nil {
 		return outcome, err

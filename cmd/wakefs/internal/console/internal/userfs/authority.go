@@ -12,8 +12,9 @@ import (
 // The owner of a folder decides who may use what is in it, whoever has uploaded that. POSIX gives
 // her no such right, so this file checks it, and the change is then made with root's rights.
 //
-// Her authority ends at what she may not read. Otherwise a user could move a colleague's private
-// file into his own folder, and share it from there.
+// Of what she may not read, she decides only about what its owner has put into her share himself.
+// Otherwise a user could move a colleague's private file into his own folder, and share it from
+// there. The metadata records who has put it there; see fs.GivenToXattr.
 
 // wayTo resolves a path for the user, also in a speculation of root. It returns the root, the
 // folders on the way, and the path's own inode.
@@ -41,13 +42,39 @@ func ownsFolderAbove(uid uint32, way []guarded) bool {
 	return len(way) > 2 && slices.ContainsFunc(way[1:len(way)-1], func(dir guarded) bool { return dir.attr.UID == uid })
 }
 
-// decidesWithin reports whether the user decides about an entry below one of her folders.
-func (u *FS) decidesWithin(p string, entry *guarded) bool {
+// mayOpen reports whether the user controls an entry, or may read one that is not a script.
+func (u *FS) mayOpen(p string, entry *guarded) bool {
 	needed := uint32(PermRead)
 	if entry.attr.IsDir() {
 		needed |= PermSearch
 	}
 	return u.Controls(&entry.attr) || entry.permits(&u.Cred, needed) && !glob.Within(p, fs.ScriptDir)
+}
+
+// decidesWithin reports whether the user decides about an entry below one of her folders.
+func (u *FS) decidesWithin(ctx context.Context, p string, entry *guarded) (bool, error) {
+	if mayOpen := u.mayOpen(p, entry); mayOpen || glob.Within(p, fs.ScriptDir) {
+		return mayOpen, nil
+	}
+	uid, err := u.GivenTo(ctx, entry.attr.Ino)
+	return err == nil && uid == u.Cred.UID, at(p, err)
+}
+
+// GivenTo returns the value of fs.GivenToXattr, or 0.
+func (u *FS) GivenTo(ctx context.Context, ino fs.Ino) (uid uint32, err error) {
+	ctx, cancel := u.WithTimeout(ctx)
+	defer cancel()
+	value, err := u.Files.Meta().GetXattr(ctx, ino, fs.GivenToXattr)
+	if fs.KindOf(err) == fs.KindNoAttr {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+
+	d := fs.Decoder{B: value}
+	uid = d.Uint32()
+	return uid, d.Err
 }
 
 func hasSeveralNames(a *fs.Attr) bool { return !a.IsDir() && a.Nlink > 1 }
@@ -60,8 +87,13 @@ func (o *op) decided(p string) (fs.Attr, error) {
 	}
 	entry := &way[len(way)-1]
 	a := entry.attr
-	isInHerFolder := ownsFolderAbove(o.Cred.UID, way) && !hasSeveralNames(&a)
-	return a, o.checkEditable(p, &a, o.Controls(&a) || isInHerFolder && o.decidesWithin(p, entry))
+	decides := o.Controls(&a)
+	if !decides && ownsFolderAbove(o.Cred.UID, way) && !hasSeveralNames(&a) {
+		if decides, err = o.decidesWithin(o.ctx, p, entry); err != nil {
+			return a, err
+		}
+	}
+	return a, o.checkEditable(p, &a, decides)
 }
 
 // Decides reports whether the user may share a path, and end its shares.
@@ -82,12 +114,19 @@ func (u *FS) checkDecides(ctx context.Context, p string) error {
 
 // editDecided is editOne for a path about which the user decides. The edit may change any inode,
 // so it must keep to that path and its entries.
-func (u *FS) editDecided(ctx context.Context, p string, edit inodeEdit) (a fs.Attr, err error) {
+func (u *FS) editDecided(ctx context.Context, p string, edit inodeEdit) (fs.Attr, error) {
+	return u.editAsRoot(ctx, p, (*op).decided, edit)
+}
+
+// editAsRoot makes an edit with root's rights, if resolve finds that the user may make it.
+func (u *FS) editAsRoot(
+	ctx context.Context, p string, resolve func(*op, string) (fs.Attr, error), edit inodeEdit,
+) (a fs.Attr, err error) {
 	root := *u
 	root.Cred = fs.Cred{}
 	err = root.change(ctx, func(o *op) (err error) {
 		o.FS = u
-		if a, err = o.decided(p); err != nil {
+		if a, err = resolve(o, p); err != nil {
 			return err
 		}
 		o.finish = func(tx *fs.Tx) error { // history records the user

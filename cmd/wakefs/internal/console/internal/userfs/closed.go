@@ -11,6 +11,7 @@ import (
 // ClosedBelow returns the folders below a path that are closed to some of its readers, and that
 // Share would open to a colleague. Their owner may have forgotten that they are there. If the
 // colleague has the folder already, it also returns the files that were taken out of that share.
+// What another user has given to her counts if it is closed to herself.
 func (u *FS) ClosedBelow(ctx context.Context, p string, c Colleague) (closed Exposed, err error) {
 	a, list, err := u.Permissions(ctx, p)
 	if err != nil || !a.IsDir() {
@@ -34,8 +35,8 @@ func (u *FS) ClosedBelow(ctx context.Context, p string, c Colleague) (closed Exp
 	hasFolder := list.Permits(&a, &c.cred, PermRead)
 	var visit func(Entry) error
 	visit = func(e Entry) error {
-		mayBeTakenOut := hasFolder && e.Attr.IsRegular()
-		if !e.Attr.IsDir() && !mayBeTakenOut {
+		mayBeClosed := e.Attr.IsRegular() && (hasFolder || !u.Controls(&e.Attr))
+		if !e.Attr.IsDir() && !mayBeClosed {
 			return nil
 		}
 		list, err := u.listOf(ctx, &e.Attr)
@@ -43,9 +44,16 @@ func (u *FS) ClosedBelow(ctx context.Context, p string, c Colleague) (closed Exp
 			return unlessOutOfReach(err)
 		}
 		excludes := func(cred fs.Cred) bool { return !list.Permits(&e.Attr, &cred, PermRead) }
-		if u.decidesWithin(e.Path, &guarded{e.Attr, list}) && excludes(c.cred) && slices.ContainsFunc(readers, excludes) {
-			closed.add(e.Path)
-			return nil
+		entry := &guarded{e.Attr, list}
+		lacksReader := (e.Attr.IsDir() || hasFolder) && slices.ContainsFunc(readers, excludes)
+		if excludes(c.cred) && (lacksReader || !u.mayOpen(e.Path, entry)) {
+			decides, err := u.decidesWithin(ctx, e.Path, entry)
+			if decides {
+				closed.add(e.Path)
+			}
+			if decides || err != nil {
+				return unlessOutOfReach(err)
+			}
 		}
 		if !e.Attr.IsDir() {
 			return nil

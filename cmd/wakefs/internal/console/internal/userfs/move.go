@@ -12,41 +12,47 @@ import (
 	"github.com/wakefs/wakefs/fs/glob"
 )
 
+// MoveOptions say what a move does about a sealed folder.
+type MoveOptions struct {
+	Anyway    bool // it also moves what stays open to the folder's guests
+	TakesOver bool // TakeOver will follow, and seal what passes to the user
+}
+
 // Move moves files and folders to the free paths that target returns: all of them, or none. If a
-// new folder is sealed, so are they. If the user may not seal one, the error is an *ExposedError,
-// unless anyway is set. It reports whether it has copied and deleted some; see takeout.go.
-func (u *FS) Move(ctx context.Context, paths []string, anyway bool, target func(string) string) (copied bool, err error) {
+// new folder is sealed, so are they. If the user may not seal one, the error is an *ExposedError.
+// It returns, with their new paths, those that have left a domain; see takeout.go.
+func (u *FS) Move(ctx context.Context, paths []string, how MoveOptions, target func(string) string) (left []Entry, err error) {
 	var m *mover
 	err = u.change(ctx, func(o *op) error {
-		m = &mover{op: o, folders: map[string]moveFolder{}}
+		m = &mover{op: o, MoveOptions: how, folders: map[string]moveFolder{}}
 		for _, p := range paths {
 			if err := m.move(p, target(p)); err != nil {
 				return err
 			}
 		}
-		if m.exposed.Count > 0 && !anyway {
+		if m.exposed.Count > 0 && !how.Anyway {
 			return &ExposedError{m.exposed}
 		}
 		return nil
 	})
-	if err != nil || len(m.originals) == 0 {
-		return false, err
+	if err != nil {
+		return nil, err
 	}
-	return true, u.removeOriginals(context.WithoutCancel(ctx), m.originals)
+	return m.left, nil
 }
 
 // A mover is one attempt of a move.
 type mover struct {
 	*op
+	MoveOptions
 	folders map[string]moveFolder // that it has resolved
 	exposed Exposed
-	// originals are to be deleted after the commit, each folder after its entries.
-	originals []original
+	left    []Entry
 }
 
 type moveFolder struct {
 	ino    fs.Ino
-	domain domain
+	domain fs.Domain
 	seal   *acl.Seal // nil if it has none
 	guests []fs.Cred // who have a passage through it, if it has a seal
 }
@@ -69,8 +75,8 @@ func (m *mover) folderOf(p string) (moveFolder, error) {
 		return moveFolder{}, at(dir, err)
 	}
 	folder := moveFolder{ino: a.Ino, seal: seal}
-	if folder.domain, err = m.domainOf(dir); err != nil {
-		return moveFolder{}, err
+	if folder.domain, err = m.domainOf(a.Ino); err != nil {
+		return moveFolder{}, at(dir, err)
 	}
 	if seal != nil {
 		for _, passage := range seal.Passages() {
@@ -101,12 +107,9 @@ func (m *mover) move(from, to string) error {
 	if a.IsDir() && strings.HasPrefix(to, from+"/") {
 		return fs.Errorf("move", fs.KindInvalid, from, "a folder cannot be moved into itself")
 	}
-	takesOut, err := m.takesOut(Entry{from, a}, &source, &target)
-	if err != nil {
-		return err
-	}
-	if takesOut {
-		return m.moveByCopy(Entry{from, a}, &source, &target, to)
+	leaves := !m.isAdministrators(m.Cred.UID) && source.domain.IsLeft(m.Cred.UID, target.domain)
+	if leaves {
+		m.left = append(m.left, Entry{to, a})
 	}
 	enters := target.seal != nil && target.ino != source.ino
 	if enters { // before the rename does, which knows the groups of no user
@@ -126,24 +129,14 @@ func (m *mover) move(from, to string) error {
 	if !enters {
 		return nil
 	}
+	if leaves && m.TakesOver && !hasSeveralNames(&a) {
+		if passes, err := m.mayTakeOver(Entry{to, a}); passes || err != nil {
+			return at(to, err)
+		}
+	}
 	exposed, err := m.staysOpenIn(&target, &a)
 	if exposed {
 		m.exposed.add(from)
-	}
-	return at(to, err)
-}
-
-func (m *mover) moveByCopy(e Entry, source, target *moveFolder, to string) error {
-	if err := m.takeOut(e, source, target, to); err != nil || target.seal == nil {
-		return err
-	}
-	a, err := m.spec.Lookup(m.ctx, target.ino, path.Base(to))
-	if err != nil {
-		return at(to, err)
-	}
-	exposed, err := m.sealEntry(target.seal, &a)
-	if exposed {
-		m.exposed.add(e.Path)
 	}
 	return at(to, err)
 }
@@ -172,8 +165,8 @@ func explainMove(from, to string, err error) error {
 		return fs.Errorf("move", fs.KindAccess, from,
 			"only files of your own user and groups can be moved into %s; upload a copy instead", fs.ScriptDir)
 	case crosses:
-		return fs.Errorf("move", fs.KindTooBig, from, "at most %d files and folders can move to another quota at once; "+
-			"move parts of it, or use mv on a mount", fs.MaxCarried)
+		return fs.Errorf("move", fs.KindTooBig, from, "at most %d files and folders can move at once to another quota, "+
+			"or out of a colleague's or a team's folder; move parts of it, or use mv on a mount", fs.MaxCarried)
 	case fs.KindOf(err) == fs.KindQuota:
 		return fs.Errorf("move", fs.KindQuota, to, "nothing was moved; make room there, or ask for a larger quota")
 	case fs.KindOf(err) == fs.KindExists:

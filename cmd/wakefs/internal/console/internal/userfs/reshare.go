@@ -99,6 +99,7 @@ type Reshared struct {
 	// Irreversible is set if something was closed to a colleague of the old folder. The opposite move
 	// would open it. It is also set if something has got another owner.
 	Irreversible bool
+	TookOver     bool // see TakeOver
 }
 
 // Reshare applies a difference to a path and all below it, and adds to the outcome.

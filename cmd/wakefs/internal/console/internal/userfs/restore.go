@@ -110,7 +110,7 @@ func (o *op) copyData(from, to *client.Handle, size int64) error {
 // copyRights gives a new inode the owner, mode, mtime, ACLs and other extended attributes of
 // an entry in the past, as far as the user may. p is the path that the inode has, or will get.
 func (o *op) copyRights(original Entry, to fs.Ino, p string) error {
-	if err := o.copyAttributes(&original.Attr, to, acl.Access); err != nil {
+	if err := o.copyAttributes(&original.Attr, to); err != nil {
 		return err
 	}
 	if o.Undoing {
@@ -124,14 +124,12 @@ func (o *op) copyRights(original Entry, to fs.Ino, p string) error {
 	return o.confine(original, to, p)
 }
 
-// copyAttributes is copyRights before anything is narrowed. The copy first loses the named ACLs,
-// which it may have inherited from its folder.
-func (o *op) copyAttributes(from *fs.Attr, to fs.Ino, inherited ...string) error {
-	for _, name := range inherited {
-		_, err := o.propose(&fs.SetXattr{Ino: to, Name: name, Flags: fs.XattrRemove})
-		if err != nil && fs.KindOf(err) != fs.KindNoAttr {
-			return err
-		}
+// copyAttributes is copyRights before anything is narrowed. The copy first loses the access ACL
+// that it may have inherited from its folder.
+func (o *op) copyAttributes(from *fs.Attr, to fs.Ino) error {
+	_, err := o.propose(&fs.SetXattr{Ino: to, Name: acl.Access, Flags: fs.XattrRemove})
+	if err != nil && fs.KindOf(err) != fs.KindNoAttr {
+		return err
 	}
 	if err := o.copyXattrs(from.Ino, to); err != nil {
 		return err
@@ -143,7 +141,7 @@ func (o *op) copyAttributes(from *fs.Attr, to fs.Ino, inherited ...string) error
 	if from.IsDir() {
 		set.Mode |= from.Mode & (fs.ModeSticky | fs.ModeSetGID)
 	}
-	_, err := o.propose(set)
+	_, err = o.propose(set)
 	return err
 }
 

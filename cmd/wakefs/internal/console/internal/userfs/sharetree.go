@@ -55,7 +55,11 @@ func (s *sharing) edit(o *op, e *treeEntry) (err error) {
 		return err
 	}
 	e.after = e.before
-	if !o.decidesWithin(e.Path, &e.before) {
+	decides, err := o.decidesWithin(o.ctx, e.Path, &e.before)
+	if err != nil {
+		return err
+	}
+	if !decides {
 		e.isLeft = true
 		return s.lower(o, a)
 	}
@@ -252,10 +256,10 @@ func (o *op) dropOwnerEntry(e *treeEntry, uid uint32) error {
 	return nil
 }
 
-// keepDeciding lets the user read an edited entry by name, if she has read it only as a member of
-// the group whose share has ended. It sets e.after.
+// keepDeciding lets the user read an edited entry by name, if its owner had closed it to her, or she
+// has read it only as a member of the group whose share has ended. It sets e.after.
 func (o *op) keepDeciding(e *treeEntry) (err error) {
-	if e.after, err = o.guard(&e.Attr); err != nil || o.decidesWithin(e.Path, &e.after) {
+	if e.after, err = o.guard(&e.Attr); err != nil || o.mayOpen(e.Path, &e.after) {
 		return err
 	}
 	self := o.Colleague(acl.Entry{Tag: acl.NamedUser, ID: o.Cred.UID})

@@ -22,7 +22,7 @@ func (a *album) propose(ops ...fs.Op) {
 }
 
 func (a *album) move(from, to string) {
-	_, err := a.Move(a.t.Context(), []string{from}, false, func(string) string { return to })
+	_, err := a.Move(a.t.Context(), []string{from}, MoveOptions{}, func(string) string { return to })
 	a.must(err)
 }
 

@@ -4,7 +4,7 @@
 // permissions as it does for a function, also in the past. A change is one Tx, and starts over if
 // what it has read has changed. On top of that, an access key's grant limits the folders in /.
 // Symbolic links are never followed, because one could lead out of the grant. The one exception to
-// the user's identity is a change of shares, which authority.go checks instead.
+// the user's identity is a change of shares, which authority.go and takeout.go check instead.
 //
 // Paths must be absolute and clean.
 //
