@@ -44,13 +44,40 @@ func (d *Deriver) withoutGuests(name string, dir *Inode, list acl.List, s *sourc
 		case e.Tag == acl.NamedGroup && !isOwnGroup:
 			hasGuestTeam = true
 		case e.ID != dir.UID && !above.ACL.Permits(&above.Attr, &cred, mayRead):
-			list = list.With(acl.Entry{Tag: acl.NamedUser, ID: e.ID})
+			list = withoutGuest(&above, dir, list, &cred)
 		}
 	}
 	if err != nil || !hasGuestTeam {
 		return list, err
 	}
 	return s.forInsiders(&above, dir, list)
+}
+
+// withoutGuest closes a directory to one guest. An entry that denies her would outlast her joining
+// the team. So she gets one only if the sources deny her, or a group could admit her as a guest.
+func withoutGuest(above, dir *Inode, list acl.List, guest *fs.Cred) acl.List {
+	denial := acl.Entry{Tag: acl.NamedUser, ID: guest.UID}
+	opensNothingNew := func(gid uint32) bool {
+		member := &fs.Cred{UID: guest.UID, GID: guest.GID, Groups: []uint32{gid}}
+		return above.ACL.Permits(&above.Attr, member, mayRead)
+	}
+	needsDenial := slices.ContainsFunc(list.Effective(), func(e acl.Entry) bool {
+		switch {
+		case e.Same(denial):
+			return e.Perm&mayRead == 0
+		case e.Perm == 0:
+			return false
+		case e.Tag == acl.OwningGroup:
+			return dir.GID != dir.UID && !opensNothingNew(dir.GID)
+		case e.Tag == acl.NamedGroup:
+			return !opensNothingNew(e.ID)
+		}
+		return e.Tag == acl.Other
+	})
+	if needsDenial {
+		return list.With(denial)
+	}
+	return list.Without(denial)
 }
 
 // forInsiders leaves on the list of a directory only the users and groups that may list the one
