@@ -23,6 +23,17 @@ type meant struct {
 	// onlyFolderCloses is set if it was open to everybody, and a folder above has closed it. Whoever
 	// may enter that folder may then read it without a share.
 	onlyFolderCloses bool
+	// unnamed has those of may who read it only in that way. It is not shared with them.
+	unnamed map[party]bool
+}
+
+// isSharedWith reports whether a party has it by a share.
+func (m *meant) isSharedWith(p party) bool { return p != everybody && m.has(p) && !m.unnamed[p] }
+
+// admitUnnamed lets a party read it without a share.
+func (m *meant) admitUnnamed(p party) {
+	m.may[p] = false
+	m.unnamed[p] = true
 }
 
 func (m *meant) has(p party) bool {
@@ -32,26 +43,29 @@ func (m *meant) has(p party) bool {
 
 // doubt moves a party to those of whom nothing is known.
 func (m *meant) doubt(p party) {
-	delete(m.may, p)
+	m.forget(p)
 	m.perhaps[p] = true
 }
 
 func (m *meant) forget(p party) {
 	delete(m.may, p)
 	delete(m.perhaps, p)
+	delete(m.unnamed, p)
 }
 
 // child returns what is meant for a new entry of a folder.
 func (m *meant) child(owner party, isDir bool) *meant {
 	return &meant{
 		owner: owner, isDir: isDir, may: maps.Clone(m.may), perhaps: maps.Clone(m.perhaps),
-		onlyFolderCloses: m.onlyFolderCloses,
+		onlyFolderCloses: m.onlyFolderCloses, unnamed: maps.Clone(m.unnamed),
 	}
 }
 
 // closedTo returns a folder for one party.
 func closedTo(p party, owner party) *meant {
-	return &meant{owner: owner, isDir: true, may: map[party]bool{p: true}, perhaps: map[party]bool{}}
+	return &meant{
+		owner: owner, isDir: true, may: map[party]bool{p: true}, perhaps: map[party]bool{}, unnamed: map[party]bool{},
+	}
 }
 
 func (in intent) paths() []string { return slices.Sorted(maps.Keys(in)) }
@@ -112,7 +126,7 @@ func (in intent) close(top string) {
 			switch {
 			case m.has(with):
 			case wasOpen:
-				m.may[with] = false
+				m.admitUnnamed(with)
 			default:
 				m.doubt(with)
 			}
@@ -154,9 +168,9 @@ func (in intent) move(top, dir string, reshare bool) {
 			}
 		}
 		for with, change := range to.may {
-			// The console applies the difference between the two folders.
-			isDifference := !from.has(with) || from.may[with] != change
-			if reshare && with != everybody && isDifference {
+			// The console applies the difference between the shares of the two folders, and names it.
+			isDifference := !from.isSharedWith(with) || from.may[with] != change
+			if reshare && to.isSharedWith(with) && isDifference {
 				m.forget(with)
 				m.may[with] = change
 			}
@@ -181,11 +195,12 @@ func arriving(old, dir *meant) *meant {
 		switch {
 		case old.has(with):
 			m.may[with] = old.may[with]
+			m.unnamed[with] = old.unnamed[with]
 			if old.perhaps[with] {
 				m.perhaps[with] = true
 			}
 		case old.has(everybody):
-			m.may[with] = false
+			m.admitUnnamed(with)
 		default:
 			m.doubt(with)
 		}
@@ -234,7 +249,7 @@ func (in intent) keepClosed(inSnapshot, removed intent) {
 			case then.has(with):
 				in[p].may[with] = change && then.may[with]
 			case then.has(everybody):
-				in[p].may[with] = false
+				in[p].admitUnnamed(with)
 			default:
 				in[p].doubt(with)
 			}

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"maps"
 	"net/url"
 	"path"
 	"slices"
@@ -53,6 +54,30 @@ func (w *world) takesFromOwner(person party, p, dir string) bool {
 	return leaves && !w.intent.ownsAll(person, p)
 }
 
+// domainOf returns the highest folder on the way to dir that is a person's, or is shared to change.
+// It returns "" if there is none.
+func (in intent) domainOf(dir string) string {
+	way := append(above(dir), dir)
+	slices.Sort(way)
+	for _, p := range way {
+		mayChange := slices.Contains(slices.Collect(maps.Values(in[p].may)), true)
+		if in[p].owner != administrator || mayChange {
+			return p
+		}
+	}
+	return ""
+}
+
+// takesOut is like takesFromOwner, but also for the folder of a team.
+func (in intent) takesOut(person party, p, dir string) bool {
+	from, to := in.domainOf(path.Dir(p)), in.domainOf(dir)
+	if person == administrator || from == "" || from == to || in[from].owner == person {
+		return false
+	}
+	staysWithOwner := to != "" && in[from].owner != administrator && in[from].owner == in[to].owner
+	return !staysWithOwner && !in.ownsAll(person, p)
+}
+
 // moverOf returns the first person from first on who can move a tree and decide about its shares
 // afterwards, or else the administrator.
 func (w *world) moverOf(p, dir string, first party) party {
@@ -79,13 +104,10 @@ func moving(p, dir string, reshare bool, first party) []step {
 		}
 		by, to := w.moverOf(p, dir, first), path.Join(dir, path.Base(p))
 		owner := w.intent[topOf(p)].owner
-		isTaken := by != administrator && w.takesFromOwner(by, p, dir)
-		mustBeInTrash := isTaken && w.changes(owner, path.Dir(p)) && w.readsAll(owner, p) && w.office.roles[owner] == roleUser
+		isTaken := w.intent.takesOut(by, p, dir)
+		mustBeInTrash := isTaken && w.takesFromOwner(by, p, dir) && w.changes(owner, path.Dir(p)) &&
+			w.readsAll(owner, p) && w.office.roles[owner] == roleUser
 		shares := w.sharesByName(p, to, by)
-		original, err := w.stat(p)
-		if err != nil {
-			return err
-		}
 
 		form := url.Values{"item": {path.Base(p)}, "to": {w.shared(dir)}}
 		if reshare {
@@ -96,8 +118,11 @@ func moving(p, dir string, reshare bool, first party) []step {
 			return err
 		}
 		w.intent.move(p, dir, reshare)
-		if err := w.recordMover(to, by, original.Ino); err != nil {
-			return err
+		for _, l := range w.links {
+			l.ended = l.ended || isTaken && within(l.path, p)
+		}
+		if isTaken && reshare {
+			w.recordMover(to, by)
 		}
 		if reshare {
 			if err := w.judgeOwners(to, nil); err != nil {
@@ -109,7 +134,7 @@ func moving(p, dir string, reshare bool, first party) []step {
 				return err
 			}
 		}
-		if strings.Contains(notice, "copies") || reshare { // either may end shares, and says so
+		if reshare { // which may end shares, and says so
 			return nil
 		}
 		return w.judgeLockedOut(shares, notice)
@@ -131,12 +156,8 @@ func (w *world) sharesByName(top, to string, mover party) map[string][]party {
 	return shares
 }
 
-// recordMover makes the mover the owner of a tree, if she has got copies.
-func (w *world) recordMover(top string, mover party, original uint64) error {
-	moved, err := w.stat(top)
-	if err != nil || moved.Ino == original {
-		return err
-	}
+// recordMover makes the mover the owner of a tree.
+func (w *world) recordMover(top string, mover party) {
 	var formerOwners []party
 	for _, p := range w.intent.below(top) {
 		formerOwners = append(formerOwners, w.intent[p].owner)
@@ -149,7 +170,6 @@ func (w *world) recordMover(top string, mover party, original uint64) error {
 		}
 		w.intent[p].owner = mover
 	}
-	return nil
 }
 
 // judgeTrash checks that the owner of a folder finds in her trash what has been taken out of it.

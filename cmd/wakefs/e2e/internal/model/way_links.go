@@ -106,7 +106,7 @@ func (w *world) follow(l *teamLink) error {
 		return err
 	}
 	isNewVersion := paths[i] == l.path && now.Uid == l.stat.Uid
-	isCopy := now.Ino != l.stat.Ino && !isNewVersion // as after a colleague's move
+	isCopy := now.Ino != l.stat.Ino && !isNewVersion
 	l.ended = l.ended || isCopy || w.isGone(l.maker)
 	l.path = paths[i]
 	l.stat = now
