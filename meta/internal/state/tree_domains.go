@@ -153,7 +153,7 @@ func (t *txn) cross(top, from, to *inode) error {
 	return nil
 }
 
-// domainLeft returns the directory of the domain from which the Tx's user takes what he moves, or 0.
+// domainLeft returns the directory of the domain that the Tx's user takes something from, or 0.
 func (t *txn) domainLeft(from, to *inode) (fs.Ino, error) {
 	source, err := ownershipOf(t.v, t.inode, from.Ino)
 	if err != nil || source.Dir == 0 {

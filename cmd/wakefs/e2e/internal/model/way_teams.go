@@ -138,7 +138,7 @@ func openOffice(inOneStep bool) step {
 		if err := errors.Join(makeFolder(w.mounted(w.shared(".")), 0o755), w.enterOffice()); err != nil {
 			return err
 		}
-		// A user who leaves a team has all folders searched that she can enter, and the office is used again.
+		// Later seeds would search this folder whenever somebody leaves a team.
 		w.cleanups = append(w.cleanups, func() error { return os.Chmod(w.mounted(w.shared(".")), 0o700) })
 		type request struct {
 			verb, path string

@@ -256,8 +256,8 @@ func (o *op) dropOwnerEntry(e *treeEntry, uid uint32) error {
 	return nil
 }
 
-// keepDeciding lets the user read an edited entry by name, if its owner had closed it to her, or she
-// has read it only as a member of the group whose share has ended. It sets e.after.
+// keepDeciding lets the user read an edited entry by name, if its owner had closed it to her, or
+// she has read it only as a member of the group whose share has ended. It sets e.after.
 func (o *op) keepDeciding(e *treeEntry) (err error) {
 	if e.after, err = o.guard(&e.Attr); err != nil || o.mayOpen(e.Path, &e.after) {
 		return err
