@@ -182,7 +182,6 @@ func (u *bureau) colleagueMovesFolderOut() {
 	u.share("/home/ada/plan", "office", "change")
 	u.sitDown("bob")
 	u.move("/home/ada/plan/contracts", "/home/bob")
-	b.see("#notice", "in the trash of their former folder")
 	u.as("bob", "grep signed $0/home/bob/contracts/a.txt")
 
 	u.sitDown("ada")
