@@ -191,6 +191,7 @@ func testUsers(t *testing.T, c *containerWorld) {
 	c.prints(shell("enter"), "1000\n")
 	c.prints(as("app", shell(`id -G; echo >~/own; ! (echo >/etc/theirs) 2>/dev/null`)), "1000 44\n")
 	c.prints(shell(`echo >f; chown 7:8 f; setpriv --reuid app sh -c 'echo >g; mkdir d'; stat -c %u:%g f g d`), "7:8\n1000:0\n1000:0\n")
+	c.prints(as("app", shell(`echo >own; ! chown 0 own 2>/dev/null; stat -c %u own`)), "1000\n")
 	input, _ := c.Host.Stat("/in/a", false)
 	for _, result := range []string{"/out/f", "/out/g", "/out/d"} {
 		if a, err := c.Host.Stat(result, false); err != nil || a.UID != input.UID || a.GID != input.GID {
@@ -207,6 +208,11 @@ func testEnd(t *testing.T, c *containerWorld) {
 	c.prints(shell(`exec 3>busy; (self act burn; echo whole >&3) &`), "")
 	if log, busy := c.Read("/out/run.log"), c.Read("/out/busy"); log != "started\n" || busy != "whole\n" {
 		t.Errorf("the log is %q, and the result of the child %q", log, busy)
+	}
+
+	c.prints(shell(`(self act burn; echo late >late) &`), "")
+	if late := c.Read("/out/late"); late != "late\n" {
+		t.Errorf("a child that works before it opens its result has written %q", late)
 	}
 }
 

@@ -275,6 +275,10 @@ func (v *view) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut)
 		return fuse.OK
 	}
 
+	if v.typed.isInImage() && n.isGivenAway(in) {
+		return fuse.EPERM
+	}
+
 	err := n.mayChange()
 	if err == nil && changesFile(n, in) {
 		err = v.copyUp(n)

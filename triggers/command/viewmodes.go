@@ -86,6 +86,13 @@ func (n *node) showOwner(in *fuse.SetAttrIn) {
 	}
 }
 
+// isGivenAway reports whether a user other than root asks for another owner. The kernel leaves that
+// check to the view, and cp -p could then not set the permissions of its copy.
+func (n *node) isGivenAway(in *fuse.SetAttrIn) bool {
+	uid, ok := in.GetUID()
+	return ok && in.Caller.Uid != 0 && uid != sandboxinit.NoID && uid != n.owner.Uid
+}
+
 // noteMaker shows a new file of a container with the user who has made it.
 func (v *view) noteMaker(n *node, h *fuse.InHeader) {
 	if v.typed.isInImage() {

@@ -12,9 +12,9 @@ import (
 )
 
 // A container ends with its command, and Docker then kills the other processes in whatever they
-// write. Here that must not commit half a result. So a process with a file of a volume open may
-// finish its work. If it waits instead, it is killed. The call then fails, unless that file is a
-// log, which is whole wherever it ends.
+// write. Here that must not commit half a result. So the other processes are killed only once all
+// of them wait, and the call's budget bounds their work. If one has a file of a volume open then,
+// the call fails, unless that file is a log, which is whole wherever it ends.
 
 // stalledGrace is how long all processes may wait while a result is open.
 const stalledGrace = 3 * time.Second
@@ -27,22 +27,21 @@ func isLog(file string) bool {
 
 // endContainer is awaitLeftovers for a container.
 func endContainer(c child, view uint64) (killed Leftovers, err error) {
-	ended := time.Now()
-	lastBusy, lastWriter := ended, ended
-	for wasBusy := false; ; {
+	lastBusy, lastWriter := time.Now(), time.Now()
+	for wasBusy, lastSize := false, int64(0); ; {
 		if alone, err := c.isAlone(leftoverPoll); alone || err != nil {
 			return killed, err
 		}
 
 		now := time.Now()
-		result, hasLog := openResult(view)
+		result, size := openResults(view)
 		isBusy := isAnyBusy()
-		if isBusy && wasBusy { // an idle server wakes up now and then
+		if isBusy && wasBusy || size != lastSize { // an idle server wakes up now and then
 			lastBusy = now
 		}
-		wasBusy = isBusy
+		wasBusy, lastSize = isBusy, size
 
-		if result != "" || hasLog && lastBusy.Equal(now) && now.Sub(ended) < jobGrace {
+		if result != "" || lastBusy.Equal(now) {
 			lastWriter = now
 		}
 		if now.Sub(lastWriter) > leftoverGrace || now.Sub(lastBusy) > stalledGrace {
@@ -52,7 +51,7 @@ func endContainer(c child, view uint64) (killed Leftovers, err error) {
 
 	signalAll(unix.SIGSTOP) // so that none opens a result after the last look
 	killed = findLeftovers(0)
-	killed.Unfinished, _ = openResult(view)
+	killed.Unfinished, _ = openResults(view)
 	for alone := false; !alone && err == nil; {
 		signalAll(unix.SIGKILL)
 		alone, err = c.isAlone(leftoverPoll)
@@ -60,20 +59,17 @@ func endContainer(c child, view uint64) (killed Leftovers, err error) {
 	return killed, err
 }
 
-// openResult returns a file of a volume that is open for writing and is not a log, or "".
-func openResult(view uint64) (result string, hasLog bool) {
+// openResults looks at the files of volumes that are open for writing and are not logs. It returns
+// the name of one or "", and their size in all.
+func openResults(view uint64) (result string, size int64) {
 	const maxText = 1000 // bytes, so that it fits into a message
 	for descriptor, file := range writtenFiles(view) {
 		name, err := os.Readlink(descriptor)
-		switch {
-		case err != nil || file.Mode&unix.S_IFMT != unix.S_IFREG || file.Nlink == 0:
-		case isLog(name):
-			hasLog = true
-		default:
-			result = name[max(0, len(name)-maxText):]
+		if err == nil && file.Mode&unix.S_IFMT == unix.S_IFREG && file.Nlink > 0 && !isLog(name) {
+			result, size = name[max(0, len(name)-maxText):], size+file.Size
 		}
 	}
-	return result, hasLog
+	return result, size
 }
 
 // isAnyBusy reports whether a thread of the job runs, or waits for a CPU, a disk or the view.
