@@ -64,7 +64,7 @@ func (t *txn) worthRecording(n *inode) (bool, error) {
 // isTransient reports whether a content is one of many that a process makes. A delivery is not,
 // while it waits for a function that may consume it (outcome_lost.go).
 func (t *txn) isTransient(n *inode) (transient bool, err error) {
-	if n.takenFrom != 0 {
+	if n.takenFrom != 0 || n.awaited {
 		return false, nil
 	}
 	transient = t.isScratch(n)

@@ -71,6 +71,7 @@ func (t *txn) announceDestroyedTo(w *subscriber, s *stats, n *inode, p string, l
 			return false
 		}
 
+		n.awaited = true
 		mates, err := matesOf(inv)
 		damage = orElse(damage, err)
 		isKnown := slices.ContainsFunc(mates, func(m fs.Invocation) bool {

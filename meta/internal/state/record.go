@@ -30,6 +30,7 @@ type inode struct {
 	purged    bool     // hid it from the existing holds
 	heldBy    fs.TxNum // the StepRecord of an undo that it completed, or noHold
 	savedAt   nameIn   // removed it as a backup file; this was its name before the save
+	awaited   bool     // destroyed it while it was a part of a unit that waits
 	takenFrom fs.Ino   // took it out of the domain of this directory
 	youngest  fs.TxNum // the latest birth among the records that it replaced
 

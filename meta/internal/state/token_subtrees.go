@@ -98,16 +98,16 @@ func (t *txn) markLinksBelow(top *inode) (err error) {
 }
 
 // carryFolders lets directories move to other quotas with their entries.
-//
-// A mount must not get KindCrossDevice for that. GNU mv would then rename the files one by one, and
-// split a folder that does not fit.
-func (t *txn) carryFolders(tops ...*inode) error {
-	err := t.markCarried(tops)
+func (t *txn) carryFolders(tops ...*inode) error { return t.refuseWhole(tops[0], t.markCarried(tops)) }
+
+// refuseWhole keeps errLargeTree from a mount. After KindCrossDevice, GNU mv renames the files one
+// by one, and so splits a folder that does not fit, or shows a marker before the rest.
+func (t *txn) refuseWhole(top *inode, err error) error {
 	_, isUndo := t.tx.Ops[0].(*fs.Undo)
 	ofMount := !isUndo && (!t.tx.Check || t.tx.Within != 0) // its kernel has checked it, or its token confines it
 	if ofMount && err == errLargeTree {
-		return fs.Errorf("", fs.KindTooBig, tops[0].Name, "at most %d files and folders can move to another "+
-			"quota at once; move parts of the folder, or copy it with cp -a, which shares the data", fs.MaxCarried)
+		return fs.Errorf("", fs.KindTooBig, top.Name, "at most %d files and folders can make this move "+
+			"at once; move parts of the folder, or copy it with cp -a, which shares the data", fs.MaxCarried)
 	}
 	return err
 }

@@ -130,7 +130,7 @@ func (t *txn) cross(top, from, to *inode) error {
 	// Of a tree that is too large, the upper levels are given. The console names the rest.
 	tree, err := t.treeOf(top)
 	if err != nil && (err != errLargeTree || left != 0) {
-		return err
+		return t.refuseWhole(top, err)
 	}
 	takesOut := left != 0 && slices.ContainsFunc(tree, func(n *inode) bool { return n.UID != mover })
 	for _, n := range tree {

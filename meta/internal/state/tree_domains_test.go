@@ -135,5 +135,5 @@ func TestLargeTreeIsNotTakenOutUnseen(t *testing.T) {
 	c.do(ops...)
 
 	c.moves(c.home, "dir", c.share)
-	c.fails(fs.KindCrossDevice, &fs.Rename{Parent: c.share, Name: "dir", NewParent: c.home, NewName: "dir"})
+	c.fails(fs.KindTooBig, &fs.Rename{Parent: c.share, Name: "dir", NewParent: c.home, NewName: "dir"})
 }

@@ -166,7 +166,7 @@ func explainMove(from, to string, err error) error {
 			"only files of your own user and groups can be moved into %s; upload a copy instead", fs.ScriptDir)
 	case crosses:
 		return fs.Errorf("move", fs.KindTooBig, from, "at most %d files and folders can move at once to another quota, "+
-			"or out of a colleague's or a team's folder; move parts of it, or use mv on a mount", fs.MaxCarried)
+			"or out of a colleague's or a team's folder; move parts of it", fs.MaxCarried)
 	case fs.KindOf(err) == fs.KindQuota:
 		return fs.Errorf("move", fs.KindQuota, to, "nothing was moved; make room there, or ask for a larger quota")
 	case fs.KindOf(err) == fs.KindExists:
