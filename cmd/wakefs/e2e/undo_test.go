@@ -196,10 +196,10 @@ func TestUndoAndQuotaOnFollower(t *testing.T) {
 
 	n.prints("mv home/ada/p moved; rm home/ada/more; stat -c %h moved/big", "2\n")
 	quota(admin.Quota{Path: "/home/ada", MaxBytes: 1 << 20, Files: 1, MaxFiles: 7}, "/home/ada", "1MiB")
-	before, err := os.ReadDir(n.path("moved"))
+	entries, err := os.ReadDir(n.path("moved"))
 	n.must(err)
 	n.refuses(0, "mv moved home/ada/p", "Disk quota exceeded")
-	n.prints("test ! -e home/ada/p && ls -A moved | wc -l", fmt.Sprintln(len(before))) // the folder is not split
+	n.prints("test ! -e home/ada/p && ls -A moved | wc -l", fmt.Sprintln(len(entries))) // the folder is not split
 	n.says(exitOK, []string{"quota", "/home/ada", "--remove"}, "No quota applies")
 	n.prints("cp moved/big home/ada/copy", "")
 	leader.says(exitOK, []string{"fsck"}, "clean")
