@@ -12,8 +12,8 @@ package fs
 //  3. The call is for a unit, and reads or lists a result of a part's earlier version, which no
 //     event is going to replace.
 //  4. The call is for a unit, within which a unit of another function lacks its head.
-//  5. The call is for a file with mates, and the event is queued for a result of an earlier call for
-//     that file. Only its call shows whether the earlier pair is used (Repetition.Used).
+//  5. The call is for a file with mates, and the event is queued for a result of an earlier call
+//     for that file. Only its call shows whether the earlier pair is used (Repetition.Used).
 //
 // For a folder of results, the files beside their sources count as parts too.
 

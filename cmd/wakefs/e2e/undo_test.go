@@ -199,7 +199,8 @@ func TestUndoAndQuotaOnFollower(t *testing.T) {
 	entries, err := os.ReadDir(n.path("moved"))
 	n.must(err)
 	n.refuses(0, "mv moved home/ada/p", "Disk quota exceeded")
-	n.prints("test ! -e home/ada/p && ls -A moved | wc -l", fmt.Sprintln(len(entries))) // the folder is not split
+	// The folder is not split.
+	n.prints("test ! -e home/ada/p && ls -A moved | wc -l", fmt.Sprintln(len(entries)))
 	n.says(exitOK, []string{"quota", "/home/ada", "--remove"}, "No quota applies")
 	n.prints("cp moved/big home/ada/copy", "")
 	leader.says(exitOK, []string{"fsck"}, "clean")

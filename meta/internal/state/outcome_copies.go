@@ -198,7 +198,8 @@ func (w *subscriber) repetitionOfCopy(r kv.Reader, s *stats, p string, n *inode,
 	return rep, err
 }
 
-// repetitionDownstream says what a second result of a converter's call would be at the later stages.
+// repetitionDownstream says what a second result of a converter's call would be at the later
+// stages.
 func (s *stats) repetitionDownstream(r kv.Reader, call fs.InvocationID) (rep fs.Repetition, err error) {
 	name := s.feeds
 	for range fs.MaxChain {

@@ -207,7 +207,8 @@ func (j *judge) recordOf(f *audited, c *candidate) (last *outcome, err error) {
 	if last != nil && last.verdict == verdictOpen {
 		return nil, err
 	}
-	if last != nil && last.marks&markSkippedAgain != 0 && err == nil { // the call may have been for another file
+	// The call may have been for another file.
+	if last != nil && last.marks&markSkippedAgain != 0 && err == nil {
 		var call fs.InvocationID
 		if call, err = unlessUndone(j.r, last.call); call == 0 {
 			last = new(*last)

@@ -93,8 +93,8 @@ func (ev *txEvents) versionOf(n *inode) (fs.Announced, error) {
 	return a, nil
 }
 
-// maxAnnouncedParts bounds the entries of a unit's folders that an arrival looks at. The other parts
-// are announced when they are about to be destroyed (outcome_lostparts.go).
+// maxAnnouncedParts bounds the entries of a unit's folders that an arrival looks at. The other
+// parts are announced when they are about to be destroyed (outcome_lostparts.go).
 const maxAnnouncedParts = 32
 
 // announceParts returns fs.Announced.Mates for a head. matesOf reads it.

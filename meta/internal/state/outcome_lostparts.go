@@ -11,8 +11,8 @@ import (
 // small one. This file adds each other part, also one that has come after a marker, just before the
 // part is overwritten or deleted. outcome_lost.go then treats it like the first ones.
 
-// These bound the parts of one arrival. So many letters bring a person. A deletion may be meant, and
-// then causes no letter, so deletions must leave room.
+// These bound the parts of one arrival. So many letters bring a person. A deletion may be meant,
+// and then causes no letter, so deletions must leave room.
 const (
 	maxDeletedParts     = 2 * maxAnnouncedParts
 	maxOverwrittenParts = 4 * maxAnnouncedParts

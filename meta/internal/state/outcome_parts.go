@@ -188,9 +188,9 @@ func (t *txn) markPairUsed(w *subscriber, s *stats, a *fs.Ancestor) error {
 	return nil
 }
 
-// recordMovedParts is for a unit that is skipped as handled. Its mates count as used with the present
-// name of the head, since a new head of that name must wait for new mates too. Its parts that are
-// copies get the records of their originals.
+// recordMovedParts is for a unit that is skipped as handled. Its mates count as used with the
+// present name of the head, since a new head of that name must wait for new mates too. Its parts
+// that are copies get the records of their originals.
 func (q *txQueue) recordMovedParts(w *subscriber, s *stats, head *inode, at string, call fs.InvocationID) error {
 	if !w.isUnit(head, at) {
 		return nil
@@ -254,7 +254,8 @@ func isUsed(r kv.Reader, id ledgerID, ino fs.Ino, head pathHash) (bool, error) {
 	return false, nil
 }
 
-// noteReturnedPart marks the record of a head that arrives because of an undo, or of a moved folder.
+// noteReturnedPart marks the record of a head that arrives because of an undo, or of a moved
+// folder.
 func (ev *txEvents) noteReturnedPart(w *subscriber, head *inode) error {
 	s, err := ev.queue.stat(w.name)
 	if err != nil || s == nil || !s.hasOnce || !slices.ContainsFunc(ev.tx.Ops, bringsKnownFiles) {
@@ -413,7 +414,8 @@ func (w *subscriber) repetitionSince(r kv.Reader, s *stats, a *arrival, n *inode
 		return rep, nil
 	case isAll || last.call > a.id: // a call since this arrival has had all that it brought
 		return fs.Repetition{Call: last.call}, nil
-	case a.isMoved || last.marks&markReturned != 0 || len(w.needs) == 0 && !n.IsDir(): // no part wakes a marker
+	case a.isMoved || last.marks&markReturned != 0 || len(w.needs) == 0 && !n.IsDir():
+		// No part wakes a marker.
 		return fs.Repetition{Doubtful: true}, nil
 	}
 	return fs.Repetition{}, nil

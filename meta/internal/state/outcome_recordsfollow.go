@@ -157,7 +157,8 @@ func (l outcomes) withEarlier(o outcome) outcomes {
 	return append(l, o)
 }
 
-// doubtLink tells the entry of noteDoubt from those of sources. No function has a slash in its name.
+// doubtLink tells the entry of noteDoubt from those of sources. No function has a slash in its
+// name.
 var doubtLink = hashOf(0, "/")
 
 // noteDoubt is for a file that has got the version old back, for which list has no record. That

@@ -104,7 +104,8 @@ func (t *txn) carryFolders(tops ...*inode) error { return t.refuseWhole(tops[0],
 // by one, and so splits a folder that does not fit, or shows a marker before the rest.
 func (t *txn) refuseWhole(top *inode, err error) error {
 	_, isUndo := t.tx.Ops[0].(*fs.Undo)
-	ofMount := !isUndo && (!t.tx.Check || t.tx.Within != 0) // its kernel has checked it, or its token confines it
+	// Its kernel has checked it, or its token confines it.
+	ofMount := !isUndo && (!t.tx.Check || t.tx.Within != 0)
 	if ofMount && err == errLargeTree {
 		return fs.Errorf("", fs.KindTooBig, top.Name, "at most %d files and folders can make this move "+
 			"at once; move parts of the folder, or copy it with cp -a, which shares the data", fs.MaxCarried)

@@ -140,8 +140,8 @@ func quotasAbove(dirs []fs.Ino, get func(fs.Ino) (*inode, error)) (all []fs.Ino,
 	return all, nil
 }
 
-// mayCrossQuotas is for each rename. A directory does not know its usage, so its entries are charged
-// one by one if it moves to where other quotas apply.
+// mayCrossQuotas is for each rename. A directory does not know its usage, so its entries are
+// charged one by one if it moves to where other quotas apply.
 func (t *txn) mayCrossQuotas(m *move, exchange bool) error {
 	receivesEntries := exchange && m.old.Entries != 0
 	movesEntries := m.n.Entries != 0 || receivesEntries

@@ -79,9 +79,10 @@ func (h *Host) effectOn(out *output, hasConverted bool) Effect {
 	return Repeats
 }
 
-// RefuseSecondBooking is for the file at a path, which has only grown since a call whose effects add
-// up. It returns an *UnsafeError if this call has read the file, and has appended to another one
-// without reading anything that it changes. Such a call cannot know where the earlier one stopped.
+// RefuseSecondBooking is for the file at a path, which has only grown since a call whose effects
+// add up. It returns an *UnsafeError if this call has read the file, and has appended to another
+// one without reading anything that it changes. Such a call cannot know where the earlier one
+// stopped.
 func (h *Host) RefuseSecondBooking(file string, earlier fs.InvocationID) error {
 	var ledger *output
 	for _, out := range h.outputs.list {

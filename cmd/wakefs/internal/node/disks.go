@@ -38,7 +38,8 @@ func (n *Node) openData(context.Context) error {
 	}
 	n.group.OnClose("the data directory", func(context.Context) error { return lock.Close() })
 
-	if err := datadir.UserVolumes().Record(n.cfg.Data); err != nil { // a container may have no place for it
+	// A container may have no place for it.
+	if err := datadir.UserVolumes().Record(n.cfg.Data); err != nil {
 		n.log.Info("cannot record the volume of the data directory; a start without that volume would create "+
 			"an empty file system, unless /etc/fstab lists it", "err", err)
 	}

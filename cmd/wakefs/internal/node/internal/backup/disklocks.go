@@ -47,7 +47,8 @@ func lockDisk(path string) (io.Closer, error) {
 	return segment.Lock(d)
 }
 
-// openLocked opens the store of a disk that lockDisks has locked. closeStore also closes its folder.
+// openLocked opens the store of a disk that lockDisks has locked. closeStore also closes its
+// folder.
 func openLocked(path string) (store *segment.Store, closeStore func() error, err error) {
 	d, err := disk.OpenDir(path)
 	if err != nil {

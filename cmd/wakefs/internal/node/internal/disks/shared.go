@@ -62,7 +62,8 @@ func wholeDevice(dir string) string {
 	if _, err := os.Stat(filepath.Join(dir, "partition")); err == nil {
 		return wholeDevice(filepath.Dir(dir))
 	}
-	if below, _ := os.ReadDir(filepath.Join(dir, "slaves")); len(below) == 1 { // most devices have none
+	// Most devices have none.
+	if below, _ := os.ReadDir(filepath.Join(dir, "slaves")); len(below) == 1 {
 		return wholeDevice(filepath.Join(dir, "slaves", below[0].Name()))
 	}
 	return filepath.Base(dir)
