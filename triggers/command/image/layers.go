@@ -30,24 +30,32 @@ const (
 	kindDropped  // a device or a fifo: it replaces what had its name, and is not created
 )
 
-// An entry is what a layer says about one name. There may be MaxEntries, so it has only 56 bytes.
+// An entry is what a layer says about one name. There may be MaxEntries, so it has only 48 bytes.
 type entry struct {
-	dir        *string // empty or with a final slash; shared with the entry before, if equal
-	text       string  // the name, which is empty for the root, and then a link's target
-	modified   int64   // in nanoseconds since 1970
-	blocks     uint32  // of a file
-	number     uint32  // of the file that holds the content
-	uid, gid   uint32  // below IDCount
-	links      uint16  // how many hard links were made to it
+	*common           // shared with the entry before, if equal
+	text       string // the name, which is empty for the root, and then a link's target
+	modified   int64  // in nanoseconds since 1970
+	blocks     uint32 // of a file
+	number     uint32 // of the file that holds the content
+	links      uint16 // how many hard links were made to it
 	nameLength uint16
 	mode       uint16
 	kind       kind
 	counted    bool // the blocks are part of Info.Bytes
 }
 
+// common is what most entries have in common with their neighbors.
+type common struct {
+	dir      string // empty or with a final slash
+	uid, gid uint32 // below IDCount
+}
+
+// ofRoot is for the entries that root owns in the root directory, and for implied directories.
+var ofRoot common
+
 func (e *entry) name() string   { return e.text[:e.nameLength] }
 func (e *entry) target() string { return e.text[e.nameLength:] }
-func (e *entry) path() string   { return "/" + *e.dir + e.name() }
+func (e *entry) path() string   { return "/" + e.dir + e.name() }
 
 // scanLayer reads the current member as a layer. It keeps the entries in m, and writes the contents
 // to numbered files.
@@ -60,7 +68,7 @@ func (s *scanner) scanLayer(m *member) error {
 	sum := sha256.New()
 	stream := io.TeeReader(&meter{s: s, r: plain, total: &s.layerBytes}, sum)
 	layer := tar.NewReader(stream)
-	for dir := new(string); ; {
+	for last := &ofRoot; ; {
 		h, err := layer.Next()
 		if err == io.EOF {
 			break
@@ -68,12 +76,12 @@ func (s *scanner) scanLayer(m *member) error {
 			return err
 		}
 
-		e, err := s.scanEntry(h, layer, dir)
+		e, err := s.scanEntry(h, layer, last)
 		if err != nil {
 			return err
 		}
 		if e != nil {
-			m.entries, dir = append(m.entries, e), e.dir
+			m.entries, last = append(m.entries, e), e.common
 		}
 	}
 
@@ -85,7 +93,7 @@ func (s *scanner) scanLayer(m *member) error {
 }
 
 // scanEntry returns nil for a header that describes no file.
-func (s *scanner) scanEntry(h *tar.Header, content io.Reader, lastDir *string) (*entry, error) {
+func (s *scanner) scanEntry(h *tar.Header, content io.Reader, last *common) (*entry, error) {
 	s.entries++
 	if s.entries > MaxEntries {
 		return nil, s.stop(errTooManyEntries)
@@ -94,15 +102,15 @@ func (s *scanner) scanEntry(h *tar.Header, content io.Reader, lastDir *string) (
 		return nil, nil
 	}
 
-	e, err := newEntry(h, lastDir)
+	e, err := newEntry(h, last)
 	if err != nil {
 		return nil, err
 	}
 
 	e.number = uint32(s.entries)
 	s.nameBytes += int64(len(e.text))
-	if e.dir != lastDir {
-		s.nameBytes += int64(len(*e.dir))
+	if e.common != last {
+		s.nameBytes += int64(len(e.dir))
 	}
 	if s.nameBytes > maxNameBytes {
 		return nil, s.stop(tooLarge("48 MiB in the names of its files"))
@@ -132,15 +140,15 @@ func (s *scanner) scanEntry(h *tar.Header, content io.Reader, lastDir *string) (
 }
 
 // newEntry copies the strings of the header, which may be parts of a much larger one.
-func newEntry(h *tar.Header, lastDir *string) (*entry, error) {
+func newEntry(h *tar.Header, last *common) (*entry, error) {
 	dir, name := path.Split(clean(h.Name))
 	if len(dir)+len(name) > maxPath || len(h.Linkname) > maxPath {
 		return nil, pathTooLong(h.Name)
 	}
 
-	e := &entry{dir: lastDir, nameLength: uint16(len(name)), mode: uint16(h.Mode & 0o1777), uid: idOf(h.Uid), gid: idOf(h.Gid)}
-	if dir != *lastDir {
-		e.dir = new(strings.Clone(dir))
+	e := &entry{common: last, nameLength: uint16(len(name)), mode: uint16(h.Mode & 0o1777)}
+	if own := (common{dir, idOf(h.Uid), idOf(h.Gid)}); own != *last {
+		e.common = &common{strings.Clone(dir), own.uid, own.gid}
 	}
 	e.modified = int64(h.ModTime.Sub(time.Unix(0, 0))) // saturates, unlike UnixNano
 

@@ -48,7 +48,7 @@ func (n *node) list() (children []*node) {
 
 // impliedDir describes a directory that has no entry of its own.
 func impliedDir(name string) *entry {
-	return &entry{text: name, nameLength: uint16(len(name)), kind: kindDir, mode: 0o755}
+	return &entry{common: &ofRoot, text: name, nameLength: uint16(len(name)), kind: kindDir, mode: 0o755}
 }
 
 // A tree is an image's root directory in memory. Paths are resolved here as after chroot, and never
@@ -151,7 +151,7 @@ func (t *tree) applyEntry(e *entry) error {
 		return nil
 	}
 
-	dir, err := t.resolve(*e.dir, true)
+	dir, err := t.resolve(e.dir, true)
 	if e.kind == kindWhiteout && err == errNotDir {
 		return nil // this layer has replaced the directory with a file
 	} else if err != nil {
