@@ -323,6 +323,15 @@ func TestTriggerDiff(t *testing.T) {
 func TestTriggerRemove(t *testing.T) {
 	n := newNode(t)
 	n.start()
+	awaitBacklog := func(want uint64) { // a file arrives at its release, for which close does not wait
+		t.Helper()
+		n.eventually("the files have arrived", func() error {
+			if r := n.triggers()["upper"]; r.Backlog != want {
+				return fmt.Errorf("%d events wait, want %d", r.Backlog, want)
+			}
+			return nil
+		})
+	}
 	n.deploy("upper", upperScript)
 	n.write("inbox/a.txt", "x")
 	n.expect("outbox/a.txt", "X")
@@ -331,10 +340,9 @@ func TestTriggerRemove(t *testing.T) {
 	}
 	n.ok("function", "disable", "upper")
 	n.write("inbox/b.txt", "x")
-	if r := n.triggers()["upper"]; r.Backlog != 1 {
-		t.Errorf("an event while paused: %+v", r)
-	}
+	awaitBacklog(1)
 	n.write("inbox/c.txt", "x")
+	awaitBacklog(2)
 	for _, which := range [][]string{nil, {"upper"}} {
 		out := n.ok(append([]string{"function", "waiting", "-n", "1"}, which...)...)
 		if !strings.Contains(out, "upper  arrive \"/inbox/b.txt\"  ") || strings.Contains(out, "c.txt") ||
@@ -372,6 +380,7 @@ func TestTriggerRemove(t *testing.T) {
 	for i := range many {
 		n.write(fmt.Sprintf("inbox/%d.txt", i), "x")
 	}
+	awaitBacklog(many)
 	if out := n.ok("function", "drop", "upper", "--waiting"); out != fmt.Sprintf("%d discarded\n", many) {
 		t.Errorf("dropping many: %s", out)
 	}

@@ -119,7 +119,7 @@ type order struct {
 
 func Handle(c *wake.Context, e wake.Event) error {
 	var orders []order
-	err := c.EachSheetRow(e.Path, "Orders", func(row map[string]string) error {
+	err := c.EachRow(e.Path, wake.TableOptions{Sheet: "Orders", NoFooter: true}, func(row map[string]string) error {
 		orders = append(orders, order{row["price"], row["day"]})
 		return nil
 	})
@@ -133,7 +133,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return c.WriteFile("/out/"+e.Name, text)
 }
 `)
-	n.write("in/bad", "no workbook")
+	n.write("in/bad", "PK\x03\x04 and no workbook")
 	n.write("in/good", string(book))
 	n.expect("out/good", "- price: \"0.3\"\n  on_day: \"2026-01-31\"\n- price: \"1234567890123\"\n")
 	n.awaitFunctions(true)
