@@ -137,8 +137,12 @@ sys.stdin.read()' "$0"`
 	n.script(`cd %q; sh -c 'echo half; exit 143' > caught || true`, n.path(watched))
 	n.holdsBack("caught", `"sh" was ended by SIGTERM`)
 
-	n.script(`cd %q; cp -a copy duplicate; printf whole > copy; : > empty; mv mapped renamed`, n.path(watched))
-	for name, content := range map[string]string{"duplicate": "half", "copy": "whole", "empty": "", "renamed": "half"} {
+	n.script(`cd %q; cp -a copy duplicate; mv redirected moved`, n.path(watched))
+	n.holdsBack("duplicate", "copy of an unfinished file")
+	n.holdsBack("moved", `"cat" was ended by SIGKILL`)
+
+	n.script(`cd %q; printf whole > copy; : > empty; mv mapped mapped.part; mv mapped.part renamed`, n.path(watched))
+	for name, content := range map[string]string{"copy": "whole", "empty": "", "renamed": "half"} {
 		n.expect(name, content)
 		if reason := n.unfinishedReason(watched + name); reason != "" {
 			t.Errorf("%s has a mark: %s", name, reason)

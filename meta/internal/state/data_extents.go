@@ -403,7 +403,7 @@ func (t *txn) clone(op *fs.Clone, r *fs.OpResult) error {
 		return err
 	}
 	dst.Size = max(dst.Size, op.DstOff+op.Len)
-	if err := t.wrote(dst); err != nil {
+	if err := orElse(t.wrote(dst), t.markCopy(op, src, dst)); err != nil {
 		return err
 	}
 	r.Attr = dst.Attr

@@ -112,13 +112,31 @@ func (n *inode) renewContent() {
 	n.DataVersion = n.Version
 }
 
-// unmarkRenamed removes the mark of a file that gets another base name, as from f.part to f. Such a
-// rename declares it complete.
+// unmarkRenamed removes the mark of a file whose name is no longer temporary, as from f.part to f.
+// Such a rename declares it complete. The rules of the functions say which names are temporary.
 func (t *txn) unmarkRenamed(op *fs.Rename, n *inode) error {
 	_, found, err := t.markOf(n)
-	if found && op.Name != op.NewName && t.revised() {
+	completes := func(w subscriber) bool { return w.isTemporary("/"+op.Name) && !w.isTemporary("/"+op.NewName) }
+	if found && slices.ContainsFunc(t.m.triggers.list, completes) && t.revised() {
 		t.dropXattr(n, fs.UnfinishedXattr)
 	}
+	return err
+}
+
+// markCopy marks dst if a client has made it a copy of an unfinished file, which is how an S3 client
+// moves a file. The arrival follows when the copy is closed or gets its name.
+func (t *txn) markCopy(op *fs.Clone, src, dst *inode) error {
+	isWholeCopy := op.SrcOff == op.DstOff && op.SrcOff+op.Len == src.Size && dst.Size == src.Size
+	if !isWholeCopy || op.Src.IsPast() || len(t.tx.Chain) > 0 {
+		return nil
+	}
+	mark, _, err := t.markOf(src)
+	if _, isUnfinished := fs.WhyUnfinished(&src.Attr, mark); !isUnfinished || !t.revised() {
+		return err
+	}
+
+	_, exists, err := t.markOf(dst)
+	t.storeXattr(dst, fs.UnfinishedXattr, fs.MarkUnfinished(&dst.Attr, "it is a copy of an unfinished file").Value, exists)
 	return err
 }
 

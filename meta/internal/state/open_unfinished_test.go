@@ -23,6 +23,7 @@ func TestMarksAreRevised(t *testing.T) {
 	w := newWorld(t)
 	session := fs.SessionID(w.do(&fs.OpenSession{Name: "mount"}).Ops[0].ID)
 	f := w.file(fs.RootIno, "f")
+	w.put(fs.Trigger{Name: "t", On: []fs.Match{{Events: readyEvents, Globs: []string{"/in/*"}, Not: []string{"/**/f"}, Temporary: 1}}})
 
 	open := w.tx(fs.UseOp(f))
 	open.Session = session
@@ -108,4 +109,30 @@ func TestCompletionOutdatesTheMarksArrival(t *testing.T) {
 		t.Errorf("the content has version %d, and had the mark at %d", got, marked)
 	}
 	w.check()
+}
+
+func TestWhichMovesCompleteAnUnfinishedFile(t *testing.T) {
+	for _, test := range []struct {
+		from, to    string
+		move        func(c *clerk, from, to string)
+		staysMarked bool
+	}{
+		{"/in/a.part", "/in/a", (*clerk).move, false},
+		{"/in/a", "/in/b", (*clerk).move, true},
+		{"/in/a", "/in/a.part", (*clerk).move, true},
+		{"/in/a.part", "/in/b.part", (*clerk).move, true},
+		{"/in/a", "/in/b", func(c *clerk, from, to string) { c.moveByCopy(from, to) }, true},
+		{"/in/a", "/in/b", func(c *clerk, from, to string) { c.moveByCopy(from, to, 0) }, false},
+	} {
+		c := newClerk(t, fs.Match{Events: readyEvents, Globs: []string{"/in/*"}, Not: []string{"/**/*.part"}, Temporary: 1})
+		c.send(test.from, "monday")
+		c.do(fs.BreakOff(c.resolve(test.from), "killed"))
+		test.move(c, test.from, test.to)
+
+		a := c.attr(c.resolve(test.to))
+		if _, isMarked := fs.WhyUnfinished(&a, []byte(markIn(t, c.v, a.Ino))); isMarked != test.staysMarked {
+			t.Errorf("%s to %s: marked %v, want %v", test.from, test.to, isMarked, test.staysMarked)
+		}
+		c.check()
+	}
 }
