@@ -449,6 +449,9 @@ type Ack struct {
 	// Remakes says that only appends beside the file's results add up, and that the function cannot
 	// use the network; see Repetition.Remakes.
 	Remakes bool
+	// Resumes says that the call had a Repetition.Overlap, and has made its results from only the new
+	// bytes.
+	Resumes bool
 }
 
 // Sources is a list that is sorted by Result. An Ack points to it in order to stay comparable.

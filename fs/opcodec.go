@@ -441,7 +441,7 @@ func (o *Ack) append(b []byte) []byte {
 	b = AppendUint(b, o.ID)
 	b = AppendUint(b, o.Attempt)
 	b = o.Report.Append(b)
-	hasEffect := o.AddsUp || o.Certain || o.Remakes
+	hasEffect := o.AddsUp || o.Certain || o.Remakes || o.Resumes
 	hasTail := o.Step != 0 || o.Again || o.HalfWritten || hasEffect
 	if o.Version != "" || o.NoUndo || o.Sources != nil || hasTail {
 		b = AppendBool(AppendBytes(b, o.Version), o.NoUndo)
@@ -465,8 +465,8 @@ func (o *Ack) append(b []byte) []byte {
 	if hasEffect {
 		b = AppendBool(AppendBool(b, o.AddsUp), o.Certain)
 	}
-	if o.Remakes {
-		b = AppendBool(b, true)
+	if o.Remakes || o.Resumes {
+		b = AppendBool(AppendBool(b, o.Remakes), o.Resumes)
 	}
 	return b
 }
@@ -489,7 +489,7 @@ func (o *Ack) decode(d *Decoder) {
 	}
 
 	o.Step, o.Again, o.HalfWritten = d.Uint(), d.Bool(), d.Bool()
-	o.AddsUp, o.Certain, o.Remakes = d.Bool(), d.Bool(), d.Bool()
+	o.AddsUp, o.Certain, o.Remakes, o.Resumes = d.Bool(), d.Bool(), d.Bool(), d.Bool()
 	if len(*o.Sources) == 0 {
 		o.Sources = nil
 	}

@@ -130,10 +130,16 @@ type Repetition struct {
 	// Undecided names the function whose next call will show whether the effects for the original of
 	// this copy add up.
 	Undecided string
-	// Beginning is such a call for an earlier version, to which the file has only been appended. It
-	// is set only for a query about a call that adds up, and only under a rule with EventReady.
-	Beginning InvocationID
+	// Overlap is nil unless the arrival is new in part, and such a call has had the rest. It is set
+	// only for a query about a call that adds up, and only under a rule with EventReady.
+	Overlap *Overlap
 }
+
+// An Overlap has the files of an arrival that hold bytes which an earlier call has had: a file that
+// has only been appended to, or the old parts of a folder with a late file. It is empty if the
+// arrival is the result of a call that has had such bytes again (Ancestor.Overlaps). A Repetition
+// points to it in order to stay comparable.
+type Overlap []Ino
 
 // Text says for the log why an arrival with Call is dropped.
 func (r Repetition) Text() string {

@@ -26,6 +26,9 @@ type Ancestor struct {
 	// Source is the content of the event's file, if the later event concerns a result of that alone,
 	// and no person has asked for the call. Otherwise it is zero.
 	Source Content
+	// Overlaps says that the call has had bytes again which an earlier call had, and that the later
+	// event concerns a result of those; see Overlap.
+	Overlaps bool
 }
 
 // A Reach says what an event has concerned at a path. The values are stored.
@@ -65,14 +68,15 @@ type OpenEvent struct {
 func (a *Ancestor) Append(b []byte) []byte {
 	return AppendRecord(b, func(b []byte) []byte {
 		b = AppendUint(AppendBytes(AppendBytes(AppendUint(b, a.ID), a.Trigger), a.Path), a.Reach)
-		return AppendUint(AppendUint(b, a.Source.Ino), a.Source.Version)
+		return AppendBool(AppendUint(AppendUint(b, a.Source.Ino), a.Source.Version), a.Overlaps)
 	})
 }
 
 // Decode reads what Append wrote.
 func (a *Ancestor) Decode(d *Decoder) {
 	r := d.Record()
-	*a = Ancestor{InvocationID(r.Uint()), r.String(), r.String(), Reach(r.Uint()), Content{Ino(r.Uint()), Version(r.Uint())}}
+	*a = Ancestor{ID: InvocationID(r.Uint()), Trigger: r.String(), Path: r.String(), Reach: Reach(r.Uint())}
+	a.Source, a.Overlaps = Content{Ino(r.Uint()), Version(r.Uint())}, r.Bool()
 	d.join(&r)
 }
 

@@ -344,8 +344,13 @@ func serveRepetition(ctx context.Context, m fs.Meta, r *request) error {
 	}
 	rep, err := m.Repetition(ctx, trigger, id, addsUp)
 	r.out = fs.AppendUint(fs.AppendBytes(fs.AppendUint(r.out, rep.Call), rep.Used), rep.Original)
-	r.out = fs.AppendUint(fs.AppendBytes(fs.AppendBool(r.out, rep.Remakes), rep.Undecided), rep.Beginning)
-	r.out = fs.AppendBool(r.out, rep.Doubtful)
+	r.out = fs.AppendBool(fs.AppendBytes(fs.AppendBool(r.out, rep.Remakes), rep.Undecided), rep.Doubtful)
+	if rep.Overlap != nil {
+		r.out = fs.AppendUint(r.out, uint(len(*rep.Overlap)))
+		for _, file := range *rep.Overlap {
+			r.out = fs.AppendUint(r.out, file)
+		}
+	}
 	return err
 }
 

@@ -277,8 +277,13 @@ func (s *metaSession) Repetition(ctx context.Context, trigger string, id fs.Invo
 		return fs.Repetition{}, err
 	}
 	rep := fs.Repetition{Call: fs.InvocationID(cl.d.Uint()), Used: cl.d.String(), Original: fs.Ino(cl.d.Uint())}
-	rep.Remakes, rep.Undecided, rep.Beginning = cl.d.Bool(), cl.d.String(), fs.InvocationID(cl.d.Uint())
-	rep.Doubtful = cl.d.Bool()
+	rep.Remakes, rep.Undecided, rep.Doubtful = cl.d.Bool(), cl.d.String(), cl.d.Bool()
+	if len(cl.d.B) > 0 {
+		rep.Overlap = new(fs.Overlap)
+		for range cl.d.Count() {
+			*rep.Overlap = append(*rep.Overlap, fs.Ino(cl.d.Uint()))
+		}
+	}
 	return rep, cl.decodeErr()
 }
 

@@ -61,7 +61,7 @@ type outcome struct {
 }
 
 // marks are further facts about an outcome. The values are stored.
-type marks uint16
+type marks uint32
 
 const (
 	markDismissed    marks = 1 << iota // by a person
@@ -79,7 +79,12 @@ const (
 	markBetween                        // see unit_deliveries.go
 	markEmpty                          // the file had no bytes
 	markReturned                       // an undo or a move has brought the content, or a part, again
+	markGrown                          // the original of this copy had grown since its call
+	markUnfed                          // no result of the call has woken a function that may consume it
 )
+
+// marksOfEffect are those that the entries of a call's parts and copies have too.
+const marksOfEffect = markAddsUp | markUnfed
 
 // A pathHash tells one name or folder from the few others that a file has had. It is never 0.
 type pathHash uint32

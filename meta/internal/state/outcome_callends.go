@@ -19,6 +19,8 @@ type txCall struct {
 	inputs map[fs.InvocationID]fs.Ino
 	// parts has the other files of each unit at that time, if they are to be recorded.
 	parts map[fs.InvocationID][]part
+	// overlapping has the arrivals for which the call has read old bytes (outcome_overlap.go).
+	overlapping []fs.InvocationID
 
 	examined bool
 	read     map[fs.Ino]bool   // the inodes with a precondition
@@ -50,7 +52,7 @@ func (t *txn) findInputs() error {
 }
 
 func (t *txn) findInput(ack *fs.Ack, inv *fs.Invocation) (err error) {
-	if err := t.findParts(ack, inv); err != nil || ack.Step > 0 { // a step may have moved it
+	if err := orElse(t.findParts(ack, inv), t.noteOverlap(inv)); err != nil || ack.Step > 0 { // a step may have moved it
 		return err
 	}
 

@@ -17,10 +17,11 @@ import (
 //	it is deleted before its call                      a move: see describeLoss
 //
 // A part of a unit is handled once if such a call has used it. The file of a converter is if a
-// later stage has such calls (ledger.feeds): a second result would be a new file there.
+// later stage has such calls (ledger.feeds), unless the results of that file have woken no such
+// stage (markUnfed): a second result would be a new file there.
 //
-// The copy's entry has the successful call for the original, or 0, with markAddsUp. madeBy is the
-// arrival of the original that was queued at the time of the copy, or 0.
+// The copy's entry has the successful call for the original, or 0, with marksOfEffect. madeBy is
+// the arrival of the original that was queued at the time of the copy, or 0.
 
 // An original is the version of another file from which all bytes of a file were cloned.
 type original struct {
@@ -39,11 +40,12 @@ func decodeOriginal(d *fs.Decoder) original {
 	return original{fs.Ino(d.Uint()), fs.Version(d.Uint()), fs.Version(d.Uint()), d.Int(), d.Int()}
 }
 
+// isOfCopy reports whether an entry is that of a copy, at the function with a ledger.
+func (o *outcome) isOfCopy(id ledgerID) bool { return o.ledger == id.sources() && o.original.ino != 0 }
+
 // copyEntry returns the entry with the original of a file's content, or nil.
 func (l outcomes) copyEntry(id ledgerID, content fs.Version) *outcome {
-	at := slices.IndexFunc(l, func(o outcome) bool {
-		return o.ledger == id.sources() && o.original.ino != 0 && o.covers == content
-	})
+	at := slices.IndexFunc(l, func(o outcome) bool { return o.isOfCopy(id) && o.covers == content })
 	if at < 0 {
 		return nil
 	}
@@ -66,8 +68,8 @@ func (t *txn) noteCopy(op *fs.Clone, src, dst *inode) error {
 		return err
 	}
 	list, err := getOutcomes(t.v, src.Ino)
-	if err != nil {
-		return err
+	if err == nil && dst.Size == src.Size {
+		err = t.announcePart(src, departure{copy: dst.Ino}, maxDeletedParts, func() (string, error) { return from, nil })
 	}
 
 	for i := 0; i < len(t.m.triggers.list) && err == nil; i++ {
@@ -98,10 +100,14 @@ func (t *txn) noteCopyFor(w *subscriber, op *fs.Clone, from string, src, dst *in
 	last, _ := list.successWith(w, s, &o.original)
 	switch inherited := list.copyEntry(s.id, src.DataVersion); {
 	case last != nil && (last.isUnrepeatable(w) || !s.isConverter(w)):
-		o.call, o.marks = last.call, last.marks&markAddsUp
+		o.call, o.marks = last.call, last.marks&marksOfEffect
 	case inherited != nil && (!isSelected || rep != fs.Repetition{}): // src is owed no call
 		o, o.madeBy = *inherited, 0
-	case !isSelected || s.isConverter(w):
+	case s.isConverter(w):
+		return nil
+	case list.hasBeginningOf(s.id, src, 0) || list.userOfPart(s.id, src) != 0:
+		o.marks = markGrown
+	case !isSelected:
 		return nil
 	}
 	o.covers = dst.DataVersion
@@ -151,7 +157,7 @@ func (t *txn) recordAtCopy(s *stats, inv *fs.Invocation, m marks) error {
 		return nil
 	}
 	return t.editOutcomes(inv.Announced.Copy, func(o *outcome) bool {
-		isOfCall := o.ledger == s.id.sources() && o.original.ino != 0 && o.madeBy == inv.ID
+		isOfCall := o.isOfCopy(s.id) && o.madeBy == inv.ID
 		if isOfCall {
 			o.call, o.marks = inv.ID, m
 		}
@@ -189,7 +195,7 @@ func (w *subscriber) repetitionOfCopy(r kv.Reader, s *stats, p string, n *inode,
 	case last.isUnrepeatable(w):
 		rep.Call, err = unlessUndone(r, last.call)
 	default:
-		rep, err = s.repetitionDownstream(r, last.call)
+		rep, err = s.repetitionDownstream(r, last)
 	}
 
 	if rep.Call != 0 && isThere {
@@ -198,9 +204,37 @@ func (w *subscriber) repetitionOfCopy(r kv.Reader, s *stats, p string, n *inode,
 	return rep, err
 }
 
-// repetitionDownstream says what a second result of a converter's call would be at the later
-// stages.
-func (s *stats) repetitionDownstream(r kv.Reader, call fs.InvocationID) (rep fs.Repetition, err error) {
+// markIfUnfed gives markUnfed to the record o of a converter's call.
+func (t *txn) markIfUnfed(w *subscriber, inv *fs.Invocation, o *outcome) error {
+	if o.marks&markAddsUp != 0 || inv.Event.Step > 0 { // an earlier step may have made the results
+		return nil
+	}
+	fed, err := t.fedConsumer(w)
+	if fed == "" {
+		o.marks |= markUnfed
+	}
+	return err
+}
+
+// markFed takes markUnfed back, since a call whose effects add up has had a result of an ancestor.
+func (t *txn) markFed(a *fs.Ancestor) error {
+	_, ino, err := entryAt(t.v, a.Path)
+	return orElse(err, t.editOutcomes(ino, func(o *outcome) bool {
+		isWrong := o.call == a.ID && o.marks&markUnfed != 0
+		if isWrong {
+			o.marks &^= markUnfed
+		}
+		return isWrong
+	}))
+}
+
+// repetitionDownstream says what a second result of a converter's call, which has the record last,
+// would be at the later stages.
+func (s *stats) repetitionDownstream(r kv.Reader, last *outcome) (rep fs.Repetition, err error) {
+	if last.marks&markUnfed != 0 {
+		return rep, nil
+	}
+
 	name := s.feeds
 	for range fs.MaxChain {
 		var next stats
@@ -210,7 +244,7 @@ func (s *stats) repetitionDownstream(r kv.Reader, call fs.InvocationID) (rep fs.
 
 		switch {
 		case next.hasOnce:
-			rep.Call, err = unlessUndone(r, call)
+			rep.Call, err = unlessUndone(r, last.call)
 			return rep, err
 		case next.habit.version == "" && next.Backlog > 0:
 			return fs.Repetition{Undecided: name}, nil
@@ -224,7 +258,7 @@ func (s *stats) repetitionDownstream(r kv.Reader, call fs.InvocationID) (rep fs.
 
 // describeMoveToCopy is describeMove for the copy n of a version that is gone. If n has arrived at
 // the function itself, that arrival stands for the version.
-func (t *txn) describeMoveToCopy(w *subscriber, s *stats, n *inode) (string, error) {
+func (t *txn) describeMoveToCopy(w *subscriber, s *stats, n *inode, from string) (string, error) {
 	list, err := getOutcomes(t.v, n.Ino)
 	hasArrived := list.count(s.id)+list.count(s.id.losses()) > 0
 	err = orElse(err, t.editAnnounced(n.Ino, func(inv *fs.Invocation) bool {
@@ -234,5 +268,5 @@ func (t *txn) describeMoveToCopy(w *subscriber, s *stats, n *inode) (string, err
 	if hasArrived || err != nil {
 		return "", err
 	}
-	return t.describeMove(w, n)
+	return t.describeMove(w, n, from)
 }

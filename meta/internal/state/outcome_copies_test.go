@@ -212,3 +212,24 @@ func TestCopyAtAConverterFollowsTheLaterStage(t *testing.T) {
 		c.wantCalls(map[bool]string{false: "/in/b"}[books])
 	}
 }
+
+func TestCopyAtAConverterRunsIfNoStageHasHadItsResult(t *testing.T) {
+	c := newClerk(t, readyBelowIn(0))
+	c.addsUp = false
+	c.put(fs.Trigger{Name: "g", On: []fs.Match{{Events: readyEvents, Globs: []string{"/out/approved*"}}}})
+	for _, name := range []string{"approved", "draft"} {
+		c.send("/in/"+name, "monday")
+		_, err := c.apply(c.callTx(&c.waiting()[0], c.newFile(c.resolve("/out"), name)...))
+		c.must(err)
+		for _, inv := range c.waiting() {
+			call := c.tx(&fs.Ack{ID: inv.ID, AddsUp: true})
+			call.Chain = []string{"f", "g"}
+			_, err = c.apply(call)
+			c.must(err)
+		}
+	}
+
+	c.moveByCopy("/in/approved", "/in/approved-1")
+	c.moveByCopy("/in/draft", "/in/approved-2")
+	c.wantCalls("/in/approved-2")
+}

@@ -23,7 +23,7 @@ import (
 //	an S3 client has copied it, and then deleted it             as if it had moved to the copy
 //	it was deleted, with its own bytes                          that was meant
 //
-// The same holds for the other files that its unit had at the arrival, if they are overwritten.
+// The same holds for the other files of its unit, if they are overwritten, or a client moves them.
 // Under `arrive`, and for a file beside a marker, no arrival is dropped, so the Tx of the call
 // looks instead (noteLossAtCall).
 //
@@ -118,15 +118,16 @@ func (ev *txEvents) announceParts(w *subscriber, s *stats, at string, head *inod
 			return "", err
 		}
 		if a.Whole {
-			b = appendMate(b, p.path, n, &a)
+			b = appendMate(b, p.path, n, &a, departure{})
 		}
 	}
 	return string(b), nil
 }
 
-func appendMate(b []byte, p string, n *inode, a *fs.Announced) []byte {
+func appendMate(b []byte, p string, n *inode, a *fs.Announced, how departure) []byte {
 	b = fs.AppendInt(fs.AppendUint(fs.AppendBytes(b, p), n.Ino), n.Size)
-	return fs.AppendUint(fs.AppendUint(b, a.Content), a.Overwritten)
+	b = fs.AppendUint(fs.AppendUint(b, a.Content), a.Overwritten)
+	return fs.AppendUint(fs.AppendBool(b, how.isMoved), how.copy)
 }
 
 // partsToAnnounce returns the parts to look at, and what is known of the others. Each file of a
@@ -145,7 +146,7 @@ func (ev *txEvents) partsToAnnounce(w *subscriber, at string, head *inode) (know
 	mates, err := matesOf(earlier)
 	file := part{ino: ev.part, path: ev.list[0].path}
 	switch {
-	case slices.ContainsFunc(mates, func(m fs.Invocation) bool { return m.Event.Path == file.path || m.Event.Ino == file.ino }):
+	case slices.ContainsFunc(mates, func(m mate) bool { return m.Event.Path == file.path || m.Event.Ino == file.ino }):
 		parts, err = ev.firstParts(w, at, head)
 		return nil, parts, err
 	case len(mates) < maxAnnouncedParts && !w.isTemporary(file.path) && !w.excludes(file.path):
@@ -201,31 +202,47 @@ func (ev *txEvents) isUnusedPart(w *subscriber, s *stats, n *inode, p string, fo
 	return err == nil && !list.hasRecordOf(s.id.parts(), n), err
 }
 
-// lostMates returns an arrival for each announced part of a head that no file has any more. A mate
-// that has only moved lets its head wait.
+// lostMates returns an arrival for each announced part of a head that no file has any more, or that
+// a client has moved. If the head has left too, its own letter stands for the parts that have moved.
 func (t *txn) lostMates(head *fs.Invocation) (list []fs.Invocation, err error) {
 	mates, err := matesOf(head)
+	if err != nil || len(mates) == 0 {
+		return nil, err
+	}
+	stays, _, err := t.events.find(head.Event.Path)
+
 	for i := 0; i < len(mates) && err == nil; i++ {
+		m := &mates[i]
 		var n *inode
-		if n, err = t.queue.fileOf(&mates[i].Event); err == nil && (n == nil || !hasVersionOf(n, &mates[i])) {
-			list = append(list, mates[i])
+		n, err = t.queue.fileOf(&m.Event)
+		if n == nil || !hasVersionOf(n, &m.Invocation) || (m.how.isMoved && stays != nil) {
+			list = append(list, m.Invocation)
 		}
 	}
 	return list, err
 }
 
-// matesOf returns an arrival for each announced part of a head.
-func matesOf(head *fs.Invocation) (list []fs.Invocation, err error) {
+// A mate is an announced part of a head, as an arrival of its own.
+type mate struct {
+	fs.Invocation
+	how departure
+}
+
+// matesOf returns the announced parts of a head.
+func matesOf(head *fs.Invocation) (list []mate, err error) {
 	for d := (fs.Decoder{B: []byte(head.Announced.Mates)}); len(d.B) > 0; {
-		mate := fs.Invocation{ID: head.ID, Trigger: head.Trigger, Event: fs.Event{Type: fs.EventArrive, Time: head.Event.Time}}
-		mate.Attempt, mate.Dead = head.Attempt, head.Dead
-		e, a := &mate.Event, &mate.Announced
-		e.Path, e.Ino, e.Size, e.Mode = d.String(), fs.Ino(d.Uint()), d.Int(), fs.ModeRegular
+		var m mate
+		m.ID, m.Trigger, m.Attempt, m.Dead = head.ID, head.Trigger, head.Attempt, head.Dead
+		e, a := &m.Event, &m.Announced
+		*e = fs.Event{Type: fs.EventArrive, Time: head.Event.Time, Mode: fs.ModeRegular}
+		e.Path, e.Ino, e.Size = d.String(), fs.Ino(d.Uint()), d.Int()
 		*a = fs.Announced{Content: fs.Version(d.Uint()), Overwritten: fs.Version(d.Uint()), Tx: head.Announced.Tx, Whole: true}
+		m.how = departure{isMoved: d.Bool(), copy: fs.Ino(d.Uint())}
+		a.Copy = m.how.copy
 		if d.Err != nil {
 			return nil, corrupt(key1(nil, tagInvocation, head.ID), d.Err)
 		}
-		list = append(list, mate)
+		list = append(list, m)
 	}
 	return list, nil
 }
@@ -410,9 +427,9 @@ func (t *txn) describeLoss(w *subscriber, s *stats, inv *fs.Invocation, successo
 	case isKept && inv.Dead: // whoever has moved a failed file has dealt with it
 		return "", nil
 	case isKept:
-		return t.describeMove(w, n)
+		return t.describeMove(w, n, inv.Event.Path)
 	case copied != nil && copied.Nlink > 0 && !inv.Dead:
-		return t.describeMoveToCopy(w, s, copied)
+		return t.describeMoveToCopy(w, s, copied, inv.Event.Path)
 	case inv.Event.IsFolderArrival():
 		return "", nil
 	case inv.Announced.Destroyed:
@@ -464,13 +481,13 @@ func (t *txn) isAccountedFor(s *stats, inv *fs.Invocation, n *inode) (bool, erro
 	}), err
 }
 
-// isSelected reports whether a function finds n under a name that its rules select. Otherwise seen
-// is a name that its owner may know of, or "".
-func (t *txn) isSelected(w *subscriber, n *inode) (selected bool, seen string, err error) {
+// isSelected reports whether a function finds n, which has arrived at a path, under a name that its
+// rules cover. Otherwise seen is a name that its owner may know of, or "".
+func (t *txn) isSelected(w *subscriber, n *inode, from string) (selected bool, seen string, err error) {
 	err = t.eachPath(n, maxEventLinks, func(p string) error {
 		visible, err := t.ownerSees(w, p)
 		if visible {
-			selected, seen = selected || w.selects(n, p), p
+			selected, seen = selected || w.covers(n, p, from), p
 		}
 		return err
 	})
@@ -489,9 +506,9 @@ func (t *txn) ownerSees(w *subscriber, p string) (bool, error) {
 }
 
 // describeMove says where a file is that has left a function's rules, or returns "" if it has not.
-func (t *txn) describeMove(w *subscriber, n *inode) (string, error) {
+func (t *txn) describeMove(w *subscriber, n *inode, from string) (string, error) {
 	const lead = "this version was moved away before its call, to "
-	switch selected, seen, err := t.isSelected(w, n); {
+	switch selected, seen, err := t.isSelected(w, n, from); {
 	case err != nil || selected:
 		return "", err
 	case seen == "":
@@ -719,6 +736,11 @@ func (t *txn) noteHabit(op *fs.Ack, inv *fs.Invocation) error {
 // have made its file from one of theirs, or from a unit.
 func (t *txn) passHabitOn(inv *fs.Invocation) error {
 	for _, a := range inv.Descent {
+		if inv.AddedUp && inv.Event.Pass != 0 { // this stage may be newer than the result
+			if err := t.markFed(&a); err != nil {
+				return err
+			}
+		}
 		w := t.m.triggers.named(a.Trigger)
 		if w == nil || !(hasSource(a) || (a.Reach == fs.ReachUnit && !w.followsNames(a.Path))) {
 			continue
@@ -834,5 +856,5 @@ func (t *txn) isStillLost(w *subscriber, letter *fs.Invocation) (bool, error) {
 		return true, unlessNotFound(err)
 	}
 	p, err := Path(t.v.Base(), before.Ino)
-	return !w.selects(before, p), err
+	return !w.covers(before, p, letter.Event.Path), err
 }

@@ -256,6 +256,39 @@ func TestPartsThatTheArrivalHasNotListedAreLostToo(t *testing.T) {
 	}
 }
 
+func TestWhichPartsThatAreMovedAreLost(t *testing.T) {
+	byFunction := func(c *clerk) {
+		tx := c.tx(c.moveOp("/in/d/sub/z", "/out/z"))
+		tx.Chain = []string{"other"}
+		_, err := c.apply(tx)
+		c.must(err)
+	}
+	for head, rule := range unitRules {
+		for name, test := range map[string]struct {
+			change func(*clerk)
+			want   string
+		}{
+			"out":               {func(c *clerk) { c.move("/in/d/sub/z", "/out/z") }, "monday"},
+			"out, by a copy":    {func(c *clerk) { c.moveByCopy("/in/d/sub/z", "/out/z") }, "monday"},
+			"out, and back":     {func(c *clerk) { c.move("/in/d/sub/z", "/out/z"); c.move("/out/z", "/in/d/z") }, ""},
+			"within":            {func(c *clerk) { c.move("/in/d/sub/z", "/in/d/z") }, ""},
+			"within, by a copy": {func(c *clerk) { c.moveByCopy("/in/d/sub/z", "/in/d/z") }, ""},
+			"copied out":        {func(c *clerk) { c.copyParts("/in/d/sub/z", "/out/z") }, ""},
+			"by a function":     {byFunction, ""},
+		} {
+			t.Run(rule.Globs[0]+" "+name, func(t *testing.T) {
+				c := newClerk(t, rule)
+				c.send("/in/d/sub/z", "monday")
+				c.send("/in/d/done", "x")
+				c.now += 3600e9
+				test.change(c)
+				c.wantCalls("/in/d" + head)
+				c.wantLost(test.want)
+			})
+		}
+	}
+}
+
 func TestHowTheAlarmOfALostVersionEnds(t *testing.T) {
 	c := newClerk(t, readyBelowIn(0))
 	for _, name := range []string{"a", "b", "c"} {

@@ -12,7 +12,7 @@ import (
 // function has fs.EventUnhandled, its record spares the file a further call when the same content
 // arrives again: under a new name, in a moved folder, or from the trash. outcome_parts.go extends
 // that to units, outcome_remade.go to the results of other functions, and outcome_copies.go to the
-// moves of S3 clients.
+// moves of S3 clients. outcome_overlap.go is about an arrival that is new only in part.
 //
 // The record may be written while the next arrival is queued or running. So one rule is applied at
 // three moments: when an arrival is queued (skipHandled), before its call (RepetitionOf), and at
@@ -40,18 +40,6 @@ func (l outcomes) once(w *subscriber, id ledgerID, n *inode) *outcome {
 		return nil
 	}
 	return &l[at]
-}
-
-// beginning implements fs.Repetition.Beginning, whatever the rules are.
-func (l outcomes) beginning(id ledgerID, n *inode) fs.InvocationID {
-	for i := range l {
-		o := &l[i]
-		hasAddedUp := o.ledger == id && o.marks&(markAddsUp|markEmpty) == markAddsUp && o.verdict == verdictDone && !o.undone
-		if hasAddedUp && n.IsRegular() && n.DataVersion > o.covers && n.Overwritten == o.overwritten {
-			return o.call
-		}
-	}
-	return 0
 }
 
 // markAddsUp gives that mark to the entries of a ledger that may lack it wrongly, because a further
@@ -227,8 +215,8 @@ func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID, addsUp bool) 
 	hasMates := slices.ContainsFunc(tr.On, func(m fs.Match) bool { return len(m.Needs) > 0 })
 	isHandled := slices.ContainsFunc(list, func(o outcome) bool { return o.ledger == s.id && o.isSuccessWith(n) })
 	isDerived := slices.ContainsFunc(inv.Descent, hasSource) || list.copyEntry(s.id, n.DataVersion) != nil
-	beginning := list.beginning(s.id, n)
-	if err != nil || !(isHandled || hasMates || n.IsDir() || isDerived || beginning != 0 || list.isDoubtful(s.id, n)) {
+	mayOverlap := addsUp && (len(list) > 0 || slices.ContainsFunc(inv.Descent, overlaps))
+	if err != nil || !(isHandled || hasMates || n.IsDir() || isDerived || mayOverlap || list.isDoubtful(s.id, n)) {
 		return rep, wrapErr("repetition", trigger, err)
 	}
 
@@ -238,8 +226,8 @@ func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID, addsUp bool) 
 	w := subscriberOf(&tr)
 	rep, err = w.repetition(r, &s, &inv, n, list)
 	rep.Remakes = rep.Call != 0 && s.mayRemake(&w)
-	if addsUp && rep.Call == 0 && w.matches(fs.EventReady, inv.Event.Path) && !isSelfCaused(&inv) {
-		rep.Beginning = beginning
+	if addsUp && rep.Call == 0 && err == nil {
+		rep.Overlap, err = w.overlap(r, s.id, &inv, n, list)
 	}
 	return rep, wrapErr("repetition", trigger, err)
 }
@@ -325,8 +313,11 @@ func (t *txn) recordOnce(ack *fs.Ack, inv *fs.Invocation, n *inode, o *outcome) 
 			return err
 		}
 	}
-	if err := t.recordAtCopy(s, inv, o.marks&markAddsUp); err != nil {
+	if err := t.markIfUnfed(w, inv, o); err != nil {
 		return err
 	}
-	return t.recordParts(w, s, inv, o.marks&markAddsUp)
+	if err := t.recordAtCopy(s, inv, o.marks&marksOfEffect); err != nil {
+		return err
+	}
+	return t.recordParts(w, s, inv, o.marks&marksOfEffect)
 }

@@ -447,14 +447,17 @@ func TestWhichFilesHaveABookedBeginning(t *testing.T) {
 		change    func(*clerk)
 		want      bool
 	}{
-		"appended to":            {first: "monday", change: extend, want: true},
-		"appended to, and moved": {first: "monday", want: true, change: func(c *clerk) { extend(c); c.move("/in/a", "/in/b") }},
-		"restored, appended to":  {first: "monday", want: true, change: func(c *clerk) { c.restore("/in/a"); c.work(); extend(c) }},
-		"written again":          {first: "monday", change: func(c *clerk) { c.send("/in/a", "monday!") }},
-		"replaced":               {first: "monday", change: func(c *clerk) { c.replace("/in/a", "monday!") }},
-		"it was empty":           {change: extend},
-		"at a converter":         {first: "monday", converter: true, change: extend},
-		"without ready":          {first: "monday", rule: fs.EventArrive, change: extend},
+		"appended to":                      {first: "monday", change: extend, want: true},
+		"appended to, and moved":           {first: "monday", want: true, change: func(c *clerk) { extend(c); c.move("/in/a", "/in/b") }},
+		"restored, appended to":            {first: "monday", want: true, change: func(c *clerk) { c.restore("/in/a"); c.work(); extend(c) }},
+		"appended to, and moved by a copy": {first: "monday", want: true, change: func(c *clerk) { extend(c); c.moveByCopy("/in/a", "/in/b") }},
+		"moved by a copy, and appended to": {first: "monday", want: true, change: func(c *clerk) { c.moveByCopy("/in/a", "/in/b"); c.extend("/in/b", "!") }},
+		"at a mirror":                      {first: "monday", rule: readyEvents | fs.EventRename, change: extend},
+		"written again":                    {first: "monday", change: func(c *clerk) { c.send("/in/a", "monday!") }},
+		"replaced":                         {first: "monday", change: func(c *clerk) { c.replace("/in/a", "monday!") }},
+		"it was empty":                     {change: extend},
+		"its call did nothing":             {first: "monday", converter: true, change: extend},
+		"without ready":                    {first: "monday", rule: fs.EventArrive, change: extend},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newClerk(t, fs.Match{Events: cmp.Or(test.rule, readyEvents), Globs: []string{"/in/**"}})
@@ -468,7 +471,7 @@ func TestWhichFilesHaveABookedBeginning(t *testing.T) {
 
 			test.change(c)
 			list := c.waiting()
-			if rep, err := RepetitionOf(c.v, "f", list[len(list)-1].ID, true); err != nil || (rep.Beginning != 0) != test.want {
+			if rep, err := RepetitionOf(c.v, "f", list[len(list)-1].ID, true); err != nil || (rep.Overlap != nil) != test.want {
 				t.Errorf("%+v, %v", rep, err)
 			}
 		})

@@ -156,9 +156,11 @@ func (t *txn) recordParts(w *subscriber, s *stats, inv *fs.Invocation, m marks) 
 	for _, p := range list {
 		n, err := t.inode(p.ino)
 		if err == nil && t.hasUsed(inv, n) {
-			err = t.queue.putBeside(n, outcome{
-				ledger: s.id.parts(), call: inv.ID, covers: n.DataVersion, link: headName(inv.Event.Path), marks: m,
-			})
+			o := outcome{ledger: s.id.parts(), call: inv.ID, covers: n.DataVersion, link: headName(inv.Event.Path), marks: m}
+			if n.Size == 0 {
+				o.marks |= markEmpty
+			}
+			err = orElse(t.endLoss(s, n), t.queue.putBeside(n, o))
 		}
 		if unlessNotFound(err) != nil {
 			return err
@@ -366,7 +368,7 @@ func (w *subscriber) repetitionOfUnit(r kv.Reader, s *stats, a *arrival, n *inod
 	if at < 0 {
 		return rep, nil
 	}
-	later, err := s.repetitionDownstream(r, list[at].call)
+	later, err := s.repetitionDownstream(r, &list[at])
 	if later == (fs.Repetition{}) || err != nil {
 		return rep, err
 	}

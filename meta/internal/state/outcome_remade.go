@@ -54,7 +54,9 @@ func (ev *txEvents) mayHaveListed() bool {
 func withoutSources(line []fs.Ancestor) []fs.Ancestor {
 	line = slices.Clone(line)
 	for i := range line {
-		line[i].Source = fs.Content{}
+		if hasSource(line[i]) {
+			line[i].Source, line[i].Overlaps = fs.Content{}, false
+		}
 	}
 	return line
 }

@@ -54,6 +54,7 @@ func (t *txn) ack(op *fs.Ack) error {
 		return err
 	}
 	t.events.follows(&inv)
+	t.passOverlapOn(op)
 	if op.Sources != nil {
 		t.events.descent.sources = *op.Sources
 	}

@@ -54,6 +54,9 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 	if op.Exchange {
 		return t.exchange(op, &m, before)
 	}
+	if err := t.announceMoved(&m, before); err != nil {
+		return err
+	}
 	saves := t.savesByRename(&m)
 	if m.old != nil {
 		if err := t.events.emitRemoved(m.to, m.newName, m.old, true); err != nil {
