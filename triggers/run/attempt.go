@@ -3,7 +3,6 @@ package run
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -25,6 +24,7 @@ type attempt struct {
 	pass    *gate.Pass // nil unless the call is queued
 	dryRun  bool       // it sends no HTTP request
 	entry   *funcapi.Entry
+	first   *fs.Tx // nil unless this is the second run of judgeOverlap; the changes of the first
 
 	began  time.Time
 	host   *host.Host // nil until prepare has succeeded
@@ -32,6 +32,9 @@ type attempt struct {
 	tx     *fs.Tx      // the changes of a function that has succeeded
 	effect host.Effect // of those changes, if the call is queued
 	facts  facts
+	// overlapping is the path of an arrival whose old bytes the run may have added again, or "".
+	overlapping string
+	resumes     bool // see fs.Ack.Resumes
 	// keepsData says that cleanUp must not delete the stripes that the run has written.
 	keepsData bool
 
@@ -51,6 +54,13 @@ func (a *attempt) run(ctx context.Context) CallEnd {
 		return classify(f)
 	}
 
+	if a.first != nil {
+		if err := a.host.Continue(a.first); err != nil { // its commit would fail as well
+			f.aborted = fs.E("call", fs.KindConflict, "", err)
+			return classify(f)
+		}
+	}
+
 	a.invoke(ctx)
 	a.collect(ctx)
 
@@ -58,7 +68,7 @@ func (a *attempt) run(ctx context.Context) CallEnd {
 	case f.wasStopped():
 	case out.Failed():
 		a.examineFailure(ctx)
-	default:
+	case a.first == nil:
 		a.store(ctx)
 	}
 	return classify(f)
@@ -138,10 +148,6 @@ func (a *attempt) store(ctx context.Context) {
 	h, e, f := a.host, a.entry, &a.facts
 	if a.pass != nil {
 		dropped, err := a.judgeEffect(ctx)
-		if _, isUnsafe := errors.AsType[*host.UnsafeError](err); isUnsafe {
-			f.storeErr = err
-			return
-		}
 		if dropped || err != nil {
 			f.lostErr, f.commitErr = err, fs.Errorf("commit", fs.KindConflict, "", "another call has handled its file")
 			return
@@ -210,6 +216,7 @@ func (a *attempt) acknowledge() {
 		op.Step, op.Again = inv.Event.Step, e.Again || e.Postponed.Has(inv.ID)
 		op.HalfWritten = slices.Contains(a.pass.HalfWritten, inv.ID)
 		op.AddsUp, op.Remakes = a.effect >= host.AlsoAppends || a.facts.usedNetwork, a.remakes()
+		op.Resumes = a.resumes
 		op.Certain = a.effect == host.Repeats && len(spec.Run) == 0 && spec.Image == nil
 		if i == 0 {
 			op.Report = ReportOf(e) // covers the whole call

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/run/host"
 )
 
@@ -14,8 +15,7 @@ const appendsLeftOut = "what this call has appended is left out, since an earlie
 // created a program's table, and under fs.Repetition.Remakes. If the effects of this call are all
 // in its transaction, they can still be left out.
 //
-// After dropped, the call must end with a conflict, and runs again if it has other events. The
-// errors are a *host.UnsafeError, and those of the metadata.
+// After dropped, the call must end with a conflict, and runs again if it has other events.
 func (a *attempt) judgeEffect(ctx context.Context) (dropped bool, err error) {
 	a.effect = a.host.Effect()
 	addsUp := a.effect >= host.MayAddUp
@@ -64,11 +64,40 @@ func (a *attempt) handledEvents(ctx context.Context, addsUp bool) (ids []fs.Invo
 		if rep.Call != 0 {
 			ids, reason = append(ids, inv.ID), rep.Text()
 		}
-		if rep.Beginning != 0 && !inv.Retried() && !inv.GivenUp() {
-			if err := a.host.RefuseSecondBooking(inv.Event.Path, rep.Beginning); err != nil {
-				return nil, "", err
-			}
+		isReleased := inv.Retried() || inv.GivenUp()
+		if rep.Overlap != nil && !isReleased && a.host.MayAddAgain(inv.Event.Path, *rep.Overlap) {
+			a.overlapping = inv.Event.Path
 		}
 	}
 	return ids, reason, nil
+}
+
+// judgeOverlap is for a run that is ready to commit, and may have added old bytes again. It runs the
+// function once more on top of those changes, without the network, and discards that second run.
+func (a *attempt) judgeOverlap(ctx context.Context) CallEnd {
+	h, f := a.host, &a.facts
+	if h.KeepsItsInputs() {
+		second := &attempt{
+			runner: a.runner, trigger: a.trigger, prog: a.prog, call: a.call, pass: a.pass, dryRun: true,
+			entry: &funcapi.Entry{}, first: a.tx,
+		}
+		defer second.cleanUp(ctx)
+
+		switch end := second.run(ctx); {
+		case end.Kind == EndDone:
+			addsAgain, remakes, err := h.Compare(second.host)
+			if f.lostErr, a.resumes = err, !remakes; err != nil || !addsAgain {
+				return classify(f)
+			}
+		case second.facts.wasStopped(), second.facts.lostMetadata:
+			return end
+		}
+	}
+
+	if a.runner.conflicts(ctx, a.tx.Pre, nil) { // the two runs may have seen different tables
+		f.commitErr = fs.Errorf("commit", fs.KindConflict, "", "its reads conflicted with another change")
+	} else {
+		f.storeErr = h.RefuseOverlap(a.overlapping)
+	}
+	return classify(f)
 }

@@ -60,6 +60,9 @@ func (r *Runner) Attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 	defer a.cleanUp(ctx)
 
 	end := a.run(ctx)
+	if end.Kind == EndDone && a.overlapping != "" {
+		end = a.judgeOverlap(ctx)
+	}
 	if end.Kind == EndDone {
 		end = a.commit(ctx)
 	}

@@ -247,35 +247,6 @@ func TestPairIsNotMixedWhileItsResultWaits(t *testing.T) {
 	n.expect("book", "mon+mon tue+tue ")
 }
 
-func TestFileThatGrowsIsNotBookedAgain(t *testing.T) {
-	n := startNode(t)
-	n.deploy("book", booking("//wake:on ready /in/*", ""))
-	n.deploy("tail", handler("//wake:on ready /in/*", `text, _ := c.ReadText(e.Path)
-		seen, _ := c.ReadText("/seen")
-		out, err := c.Append("/tail")
-		if err != nil {
-			return err
-		}
-		out.Write([]byte(text[len(seen):]))
-		out.Close()
-		return c.WriteFile("/seen", []byte(text))`))
-	n.write("in/a", "mon")
-	n.ok("function", "wait")
-
-	file, err := os.OpenFile(n.path("in/a"), os.O_WRONLY|os.O_APPEND, 0)
-	n.must(err)
-	_, err = file.WriteString("tue")
-	n.must(errors.Join(err, file.Close()))
-	n.awaitFunctions(true)
-	n.exits(exitAttention, "files book --check", "has grown since", "retry")
-	n.expect("book", "mon ")
-	n.expect("tail", "montue")
-
-	n.ok("function", "retry", "book")
-	n.ok("function", "wait")
-	n.expect("book", "mon montue ")
-}
-
 func TestMoveOverS3IsAMove(t *testing.T) {
 	n := startNode(t, "--s3", "127.0.0.1:0")
 	n.deploy("book", booking("//wake:on ready /inbox/*", ""))

@@ -79,29 +79,6 @@ func (h *Host) effectOn(out *output, hasConverted bool) Effect {
 	return Repeats
 }
 
-// RefuseSecondBooking is for the file at a path, which has only grown since a call whose effects
-// add up. It returns an *UnsafeError if this call has read the file, and has appended to another
-// one without reading anything that it changes. Such a call cannot know where the earlier one
-// stopped.
-func (h *Host) RefuseSecondBooking(file string, earlier fs.InvocationID) error {
-	var ledger *output
-	for _, out := range h.outputs.list {
-		if out.exists() && h.hasReadEarlier(out) && !slices.ContainsFunc(out.paths, h.isProgramCache) {
-			return nil
-		}
-		if (out.isLog || !out.isFresh) && h.effectOn(out, false) == AddsUp {
-			ledger = out
-		}
-	}
-	if ledger == nil || !h.inputs.inodes[h.inputs.eventInos[file]] {
-		return nil
-	}
-
-	return h.unsafe("%q has grown since invocation %d added it to %q, and this call would add its beginning "+
-		"again. To add all of it, retry the event. If the file is written in several parts, give the function a "+
-		"settle time, or write NAME.part and rename that", file, earlier, ledger.name())
-}
-
 // mayHaveNumbered reports whether the call has listed a folder, and has added a name to that.
 func (h *Host) mayHaveNumbered(out *output) bool {
 	return out.isNew && slices.ContainsFunc(out.paths, func(name string) bool {

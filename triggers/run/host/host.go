@@ -14,7 +14,7 @@
 // inputs.go and outputs.go record what the call reads and writes. From that record, finish.go and
 // moves.go see to it that no file gains a reader, and tables.go extends that to the rows of earlier
 // calls. collisions.go and kept.go see to it that no file loses its result to another, and
-// effects.go tells whether the call may be repeated.
+// effects.go tells whether the call may be repeated. overlap.go compares two runs of one call.
 package host
 
 import (
@@ -77,6 +77,8 @@ type Host struct {
 	reads   rebase.Reads
 	// setDirACL is set once the call has changed an ACL of a directory.
 	setDirACL bool
+	// inherited has the stripes of the earlier run; see Continue.
+	inherited map[fs.StripeID]bool
 }
 
 // New begins a transaction with the rights of t. call is its first invocation, or 0.
@@ -142,7 +144,7 @@ func (h *Host) Abandon(ctx context.Context) {
 
 func (h *Host) deleteStripes(ctx context.Context, list []fs.Stripe) {
 	for _, st := range list {
-		if onDisks, ok := h.batch.drop(st); ok {
+		if onDisks, ok := h.batch.drop(st); ok && !h.inherited[st.ID] {
 			_ = h.c.Stripes().Delete(ctx, onDisks) // the janitor's sweep finds what is left
 		}
 	}

@@ -92,6 +92,7 @@ func (b *builder) directives() (lines []string) {
 	if b.Image == nil {
 		written = append(written, "${State}")
 	}
+	own := slices.Clone(written)
 	if b.o.Done != "" {
 		written = append(written, "${Done}")
 	}
@@ -113,7 +114,7 @@ func (b *builder) directives() (lines []string) {
 		add("publish", script.QuotePath, "${Out}")
 	}
 	if b.o.Overwrite {
-		add("overwrite", script.QuotePath, append([]string{"${In}", "${Out}"}, b.o.Write...)...)
+		add("overwrite", script.QuotePath, append(own, b.o.Write...)...)
 	}
 	add("allow tcp", strings.TrimSpace, b.o.Servers...)
 	add("append", b.appendGlob, b.o.Append...)

@@ -1,0 +1,161 @@
+package host
+
+import (
+	"bytes"
+	"cmp"
+	"io"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// A call with an fs.Overlap gets bytes that an earlier call has added to some table. Nothing in one
+// run tells a function that adds them again from one that skips or replaces them. A second run on
+// top of the first does: all of its bytes are old, so only the former changes the table again.
+
+// A weight says how likely an output that adds up is the table of a function.
+type weight uint8
+
+const (
+	noTable    weight = iota
+	namedAsLog        // such as run.log
+	ofState           // such as a position, or the time of the last call
+	ofUser            // any other file
+)
+
+func (h *Host) weightOf(out *output) weight {
+	switch {
+	case h.effectOn(out, false) < MayAddUp:
+		return noTable
+	case logPath.MatchString(out.name()):
+		return namedAsLog
+	case slices.ContainsFunc(out.paths, h.inState):
+		return ofState
+	}
+	return ofUser
+}
+
+// replacesRows reports whether the function has declared that of a file which it reads and rewrites.
+func (h *Host) replacesRows(out *output) bool {
+	return h.hasReadEarlier(out) && slices.ContainsFunc(out.paths, h.function.Overwrites)
+}
+
+// table returns an output of the greatest weight to which a call may have added rows, or nil.
+func (h *Host) table() *output {
+	greatest := namedAsLog
+	for _, out := range h.outputs.list {
+		greatest = max(greatest, h.weightOf(out))
+	}
+	for _, out := range h.outputs.list {
+		if h.weightOf(out) == greatest && !h.replacesRows(out) {
+			return out
+		}
+	}
+	return nil
+}
+
+// MayAddAgain reports whether a call that has ended may have added the old bytes of the arrival at
+// a path to a table.
+func (h *Host) MayAddAgain(file string, old fs.Overlap) bool {
+	if ino := h.inputs.eventInos[file]; len(old) == 0 && len(h.function.Needs) == 0 && !h.inputs.listed[file] {
+		old = fs.Overlap{ino}
+	}
+	hasRead := len(old) == 0 || slices.ContainsFunc(old, func(ino fs.Ino) bool { return h.inputs.inodes[ino] })
+	return hasRead && h.table() != nil
+}
+
+// KeepsItsInputs reports whether a second run would find the files that the call has read.
+func (h *Host) KeepsItsInputs() bool {
+	for name := range h.inputs.paths {
+		if h.inoAt(name) == 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// Continue begins the call with the changes of an earlier run, which the result of Fold has. It must
+// precede the call's reads. Abandon spares the data of those changes.
+func (h *Host) Continue(tx *fs.Tx) error {
+	for _, op := range tx.Ops {
+		if commit, ok := op.(*fs.Commit); ok {
+			for _, st := range commit.Stripes {
+				put(&h.inherited, st.ID, true)
+			}
+		}
+	}
+	_, err := h.view.Propose(h.ctx, &fs.Tx{Ops: tx.Ops}, fs.Accepted)
+	return err
+}
+
+// Compare looks at a second run of the call that has succeeded. addsAgain says that it has changed
+// a table. remakes says that it has written another result again, with the same content.
+func (h *Host) Compare(second *Host) (addsAgain, remakes bool, err error) {
+	least := h.weightOf(h.table())
+	for _, out := range second.outputs.list {
+		isTable := second.weightOf(out) >= least && !second.replacesRows(out)
+		isResult := out.exists() && out.isFresh && out.hasData && !slices.ContainsFunc(out.paths, second.inState) &&
+			(second.weightOf(out) == noTable || second.isConversion(out))
+		if !isTable && (!isResult || remakes) {
+			continue
+		}
+
+		isSame, err := hasSameContent(h, second, out.name())
+		if err != nil || (isTable && !isSame) {
+			return true, false, err
+		}
+		remakes = remakes || (isResult && isSame)
+	}
+	return false, remakes, nil
+}
+
+// hasSameContent compares the files that two calls have at a path.
+func hasSameContent(first, second *Host, name string) (bool, error) {
+	const blockSize = 1 << 20
+	var files [2]*client.Handle
+	var sizes [2]int64
+	for i, h := range []*Host{first, second} {
+		ino := h.inoAt(name)
+		if ino == 0 {
+			return false, nil
+		}
+		f, a, err := h.c.Open(h.ctx, &h.cred, ino, client.Read)
+		if fs.KindOf(err) == fs.KindAccess { // the function may only append to it
+			return false, nil
+		}
+		if err != nil {
+			return false, err
+		}
+		defer func() { _ = f.Release(h.ctx) }() // it has written nothing
+		files[i], sizes[i] = f, a.Size
+	}
+
+	size := sizes[0]
+	blocks := [2][]byte{make([]byte, min(size, blockSize)), make([]byte, min(size, blockSize))}
+	for off := int64(0); off < size && sizes[1] == size; off += blockSize {
+		for i, f := range files {
+			blocks[i] = blocks[i][:min(size-off, blockSize)]
+			if n, err := f.ReadAt(first.ctx, blocks[i], off); n < len(blocks[i]) {
+				return false, cmp.Or(err, io.ErrUnexpectedEOF)
+			}
+		}
+		if !bytes.Equal(blocks[0], blocks[1]) {
+			return false, nil
+		}
+	}
+	return sizes[1] == size, nil
+}
+
+// RefuseOverlap returns the *UnsafeError for a call that may add the old bytes of a file again.
+func (h *Host) RefuseOverlap(file string) error {
+	table := h.table()
+	advice := "If the sender writes in several parts, give the function a settle time"
+	if h.hasReadEarlier(table) {
+		advice += ". If the function replaces its earlier rows, " +
+			h.function.Advise("add //wake:overwrite "+script.QuotePath(table.name()), "--overwrite")
+	}
+	return h.unsafe("%q has grown since an earlier call added it to %q, and this call would add the earlier part again. "+
+		"To add all of it, retry the event. %s", file, table.name(), advice)
+}
