@@ -35,6 +35,9 @@ func each(handle func(c *wake.Context, e wake.Event) error) func(*scene) worker.
 	}
 }
 
+// listsEachCall lets a folder with a late file get a further word in /all.
+const listsEachCall = "//wake:overwrite /all\n"
+
 // collect adds the contents of some files to /all, as one word.
 func collect(c *wake.Context, names ...string) error {
 	all, _ := c.ReadFile("/all")
@@ -56,7 +59,7 @@ var (
 // withRule runs a test with a function "f", on the leader and on another node.
 func withRule(t *testing.T, rule string, play func(*scene) worker.Outcome, test func(*testing.T, *stage)) {
 	hereAndElsewhere(t, play, func(t *testing.T, s *stage, _ string) {
-		s.deploy("f", "//wake:on "+rule+"\n//wake:allow run tool\n"+handle)
+		s.deploy("f", "//wake:on "+rule+"\n//wake:allow run tool\n"+listsEachCall+handle)
 		test(t, s)
 	})
 }

@@ -49,7 +49,7 @@ func sumOf(glob string) func(*wake.Context, wake.Event) error {
 }
 
 func (s *stage) deployWith(name string, directives ...string) {
-	s.deploy(name, "//wake:"+strings.Join(directives, "\n//wake:")+"\n"+handle)
+	s.deploy(name, "//wake:"+strings.Join(directives, "\n//wake:")+"\n"+listsEachCall+handle)
 }
 
 func (s *stage) send(delivery string, parts ...string) {

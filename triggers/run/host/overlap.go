@@ -37,9 +37,12 @@ func (h *Host) weightOf(out *output) weight {
 	return ofUser
 }
 
-// replacesRows reports whether the function has declared that of a file which it reads and rewrites.
+// replacesRows reports whether the function has declared that its newest rows in a table win. A
+// folder in that directive does not stand for the files to which the call only appends.
 func (h *Host) replacesRows(out *output) bool {
-	return h.hasReadEarlier(out) && slices.ContainsFunc(out.paths, h.function.Overwrites)
+	return slices.ContainsFunc(out.paths, func(name string) bool {
+		return slices.Contains(h.function.Overwrite, name) || (h.function.Overwrites(name) && h.hasReadEarlier(out))
+	})
 }
 
 // table returns an output of the greatest weight to which a call may have added rows, or nil.
@@ -152,8 +155,8 @@ func hasSameContent(first, second *Host, name string) (bool, error) {
 func (h *Host) RefuseOverlap(file string) error {
 	table := h.table()
 	advice := "If the sender writes in several parts, give the function a settle time"
-	if h.hasReadEarlier(table) {
-		advice += ". If the function replaces its earlier rows, " +
+	if h.hasReadEarlier(table) || !h.function.FromCommand {
+		advice += ". If the later rows replace the earlier ones, " +
 			h.function.Advise("add //wake:overwrite "+script.QuotePath(table.name()), "--overwrite")
 	}
 	return h.unsafe("%q has grown since an earlier call added it to %q, and this call would add the earlier part again. "+
