@@ -45,7 +45,7 @@ func newContainerWorld(t *testing.T) *containerWorld {
 		"/bin/self":   {Text: string(self), Mode: 0o755},
 		"/bin/enter":  {Text: "#!/bin/sh\n[ $(id -u) != 0 ] || exec setpriv --reuid app --regid app --init-groups enter\nid -u\n"},
 	}
-	files.AddPrograms(t, strings.Fields("sh cat chmod chown grep id ln ls mkdir mkfifo mv rm rmdir setpriv sleep stat tee")...)
+	files.AddPrograms(t, strings.Fields("sh cat chmod chown grep id ln ls mkdir mkfifo mv rm rmdir setpriv sleep stat tac tail tee timeout")...)
 	archive := imagetest.Docker(t, imagetest.Config{Volumes: []string{"/cache"}}, files)
 	c.digest = fmt.Sprintf("%x", sha256.Sum256(archive))
 	if err := c.images.Add(t.Context(), image.Key{Owner: c.call.Owner, Digest: c.digest}, "", bytes.NewReader(archive)); err != nil {
@@ -74,12 +74,16 @@ func memoryFile(t *testing.T) int {
 func (c *containerWorld) part(name string, test func(t *testing.T, c *containerWorld)) {
 	c.t.Run(name, func(t *testing.T) {
 		t.Parallel()
-		own := *c
-		own.world = newWorld(t, map[string]string{"/in/a": "input\n", "/out/old": "old\n"})
-		own.launcher.Images, own.launcher.Policy.Scratch, own.launcher.Policy.Loopback = c.images, c.scratch, true
-		own.launcher.Policy.Files = true
-		test(t, &own)
+		test(t, c.withOwnFiles(t))
 	})
+}
+
+func (c *containerWorld) withOwnFiles(t *testing.T) *containerWorld {
+	own := *c
+	own.world = newWorld(t, map[string]string{"/in/a": "input\n", "/out/old": "old\n"})
+	own.launcher.Images, own.launcher.Policy.Scratch, own.launcher.Policy.Loopback = c.images, c.scratch, true
+	own.launcher.Policy.Files = true
+	return &own
 }
 
 // in returns a command in the image, which has /in and /out.
@@ -119,7 +123,6 @@ func TestContainer(t *testing.T) {
 	c.part("cannot reach the machine", testConfinement)
 	c.part("has users", testUsers)
 	c.part("ends with its command", testEnd)
-	c.part("does not commit half a result", testHalfResult)
 	c.part("judges a volume at the end", testTransients)
 	c.part("counts memory without a name", testUnnamedMemory)
 }
@@ -201,23 +204,6 @@ func testUsers(t *testing.T, c *containerWorld) {
 
 	// Each user stays below its own limit.
 	c.failsWith(act("crowd", fmt.Sprint(maxTasks()/2)), "users together")
-}
-
-func testEnd(t *testing.T, c *containerWorld) {
-	c.prints(shell(`mkfifo /tmp/f; tee run.log </tmp/f >/dev/null & exec >/tmp/f; sleep 1000 & echo started`), "")
-	c.prints(shell(`exec 3>busy; (self act burn; echo whole >&3) &`), "")
-	if log, busy := c.Read("/out/run.log"), c.Read("/out/busy"); log != "started\n" || busy != "whole\n" {
-		t.Errorf("the log is %q, and the result of the child %q", log, busy)
-	}
-
-	c.prints(shell(`(self act burn; echo late >late) &`), "")
-	if late := c.Read("/out/late"); late != "late\n" {
-		t.Errorf("a child that works before it opens its result has written %q", late)
-	}
-}
-
-func testHalfResult(t *testing.T, c *containerWorld) {
-	c.failsWith(shell(`exec >half; echo one; (sleep 1000; echo two) &`), `"/out/half" open`)
 }
 
 func testTransients(t *testing.T, c *containerWorld) {

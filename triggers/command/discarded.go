@@ -48,6 +48,6 @@ func errKilled(l sandboxinit.Leftovers) error {
 }
 
 func errUnfinished(file string) error {
-	return fmt.Errorf("it has ended while a process in the background waited with %q open, so that file may be incomplete; "+
-		"let the command wait for that process or stop it, or end the name in .log if the file is a log", file)
+	return fmt.Errorf("it has ended while a server in the background had %q open, so that file may be incomplete; "+
+		"let the command stop the server and `wait` for it, or keep the file outside the volumes", file)
 }

@@ -109,7 +109,7 @@ func (p *Process) Wait() (wake.Exit, error) {
 		return exit, errKeepsChangingUser
 	case exit.Code == 0 && p.result.Killed.Unfinished != "":
 		return exit, errUnfinished(p.result.Killed.Unfinished)
-	case p.job.AwaitJobs && exit.Code == 0 && p.result.Killed.Jobs != nil:
+	case (p.job.AwaitJobs || p.plan.Image != nil) && exit.Code == 0 && p.result.Killed.Jobs != nil:
 		return exit, errKilled(p.result.Killed)
 	case exit.Code == 0 && p.complaints.err != nil:
 		return exit, p.complaints.err

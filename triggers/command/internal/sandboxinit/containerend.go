@@ -1,86 +1,71 @@
 package sandboxinit
 
 import (
-	"os"
-	"path"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
 // A container ends with its command, and Docker then kills the other processes in whatever they
-// write. Here that must not commit half a result. So the other processes are killed only once all
-// of them wait, and the call's budget bounds their work. If one has a file of a volume open then,
-// the call fails, unless that file is a log, which is whole wherever it ends.
+// do. Here that must not commit half a result. So the rule is: only idle servers are killed, and
+// every other process must end by itself, or the call fails. servers.go tells the two apart.
+//
+// Servers are killed when no process is left that could be a client. A process that reads their
+// output, as in `exec > >(gzip >out)`, then gets the end of its input, and finishes.
+//
+// The call's budget bounds the time in which a process is busy, and jobGrace the rest.
 
-// stalledGrace is how long all processes may wait while a result is open.
-const stalledGrace = 3 * time.Second
+// minLookInterval is the time between the first looks at the processes. Later looks are rarer.
+const minLookInterval = 50 * time.Millisecond
 
-// isLog reports whether a name is that of a log, or of another file that servers keep open.
-func isLog(file string) bool {
-	return slices.Contains([]string{".log", ".err", ".pid", ".lock"}, path.Ext(file)) ||
-		slices.Contains([]string{"log", "log.txt", "nohup.out"}, path.Base(file))
+// endContainer is awaitLeftovers for a container. If it returns a job, the call must fail.
+func endContainer(c child, view uint64) (killed Leftovers, err error) {
+	for pause, waited := leftoverGrace, time.Duration(0); ; pause = max(minLookInterval, waited/10) {
+		for end := time.Now().Add(pause); time.Now().Before(end); {
+			if alone, err := c.isAlone(leftoverPoll); alone || err != nil {
+				return killed, err
+			}
+		}
+
+		left := lookAtLeftovers(view)
+		if len(left) == 0 || slices.ContainsFunc(left, func(p *leftover) bool { return p.has(busy) }) {
+			continue
+		}
+
+		servers, jobs := left.divide()
+		if waited += pause; waited > jobGrace {
+			if len(jobs) == 0 {
+				jobs = left
+			}
+			killed.Jobs, killed.Unfinished = jobs.names(), jobs.serversResult()
+			return killed, killAll(c)
+		}
+
+		if len(jobs) == 0 && len(servers) > 0 && left.isUnchanged() && killIdle(servers, view) {
+			killed.Servers = servers.names()
+		}
+	}
 }
 
-// endContainer is awaitLeftovers for a container.
-func endContainer(c child, view uint64) (killed Leftovers, err error) {
-	lastBusy, lastWriter := time.Now(), time.Now()
-	for wasBusy, lastSize := false, int64(0); ; {
-		if alone, err := c.isAlone(leftoverPoll); alone || err != nil {
-			return killed, err
-		}
-
-		now := time.Now()
-		result, size := openResults(view)
-		isBusy := isAnyBusy()
-		if isBusy && wasBusy || size != lastSize { // an idle server wakes up now and then
-			lastBusy = now
-		}
-		wasBusy, lastSize = isBusy, size
-
-		if result != "" || lastBusy.Equal(now) {
-			lastWriter = now
-		}
-		if now.Sub(lastWriter) > leftoverGrace || now.Sub(lastBusy) > stalledGrace {
-			break
+// killIdle kills servers, unless one has opened a result since the last look.
+func killIdle(servers leftovers, view uint64) bool {
+	servers.signal(unix.SIGSTOP) // also so that no wrapper sees its server end
+	for _, p := range servers {
+		if !p.writesNoFile() && openResult(p.id, view) != "" {
+			servers.signal(unix.SIGCONT)
+			return false
 		}
 	}
 
-	signalAll(unix.SIGSTOP) // so that none opens a result after the last look
-	killed = findLeftovers(0)
-	killed.Unfinished, _ = openResults(view)
+	servers.signal(unix.SIGKILL)
+	return true
+}
+
+func killAll(c child) (err error) {
 	for alone := false; !alone && err == nil; {
 		signalAll(unix.SIGKILL)
 		alone, err = c.isAlone(leftoverPoll)
 	}
-	return killed, err
-}
-
-// openResults looks at the files of volumes that are open for writing and are not logs. It returns
-// the name of one or "", and their size in all.
-func openResults(view uint64) (result string, size int64) {
-	const maxText = 1000 // bytes, so that it fits into a message
-	for descriptor, file := range writtenFiles(view) {
-		name, err := os.Readlink(descriptor)
-		if err == nil && file.Mode&unix.S_IFMT == unix.S_IFREG && file.Nlink > 0 && !isLog(name) {
-			result, size = name[max(0, len(name)-maxText):], size+file.Size
-		}
-	}
-	return result, size
-}
-
-// isAnyBusy reports whether a thread of the job runs, or waits for a CPU, a disk or the view.
-func isAnyBusy() bool {
-	threads, _ := filepath.Glob("/proc/[0-9]*/task/*") // the pattern is valid
-	return slices.ContainsFunc(threads, func(dir string) bool {
-		if strings.HasPrefix(dir, "/proc/1/") {
-			return false
-		}
-		p, _ := readProcess(dir + "/stat") // it may have ended
-		waitsIn, _ := os.ReadFile(dir + "/wchan")
-		return p.state == "R" || p.state == "D" || string(waitsIn) == "request_wait_answer"
-	})
+	return err
 }

@@ -27,7 +27,7 @@ const (
 type Leftovers struct {
 	Jobs    []string `json:",omitempty"`
 	Servers []string `json:",omitempty"`
-	// Unfinished is a result that one of them was writing in a container; see containerend.go.
+	// Unfinished is a result that a server had open in a container; see containerend.go.
 	Unfinished string `json:",omitempty"`
 }
 

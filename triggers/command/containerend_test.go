@@ -1,0 +1,125 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"sync"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// endings are commands that leave processes behind. Each has the whole of /out/r as its result, or
+// fails. In them, `ready` waits until a server listens.
+var endings = []struct{ name, user, script, result, failure string }{
+	{name: "a loop that sleeps", script: `(for i in 1 2 3; do echo $i >>r; sleep 0.5; done) &`, result: "1\n2\n3\n"},
+	{name: "a late job", script: `(sleep 1; echo late >r) &`, result: "late\n"},
+	{name: "a busy job", script: `(self act burn; echo late >r) &`, result: "late\n"},
+	{name: "a slow writer of a log", script: `(echo 1; sleep 1; echo 2) >r.log & ln -s r.log r`, result: "1\n2\n"},
+	{name: "a job after a timeout", script: `(timeout 1 tail -f /dev/null || echo late >r) &`, result: "late\n"},
+	{name: "a tail that waits for its input", script: `(echo 1; sleep 1; echo 2) | tail -n 1 >r &`, result: "2\n"},
+
+	{name: "sleep", script: `exec 3>r; echo whole >&3; sleep 1000 &`, result: "whole\n"},
+	{name: "sleep infinity in a wrapper", script: `echo whole >r; (sleep infinity; echo more >>r) &`, result: "whole\n"},
+	{
+		name:   "a filter of the output that tail holds",
+		script: `mkfifo /tmp/f; tac </tmp/f >r & exec >/tmp/f; tail -f /dev/null & echo 1; echo 2`, result: "2\n1\n",
+	},
+	{
+		name:   "a tail that lags",
+		script: `echo 1 >f; tail -s 1 -f f >r & until [ -s r ]; do sleep 0.01; done; echo 2 >>f`, result: "1\n2\n",
+	},
+	{
+		name:   "a tail that has yet to find its file",
+		script: `tail -s 1 -F f >r 2>/tmp/said & until [ -s /tmp/said ]; do sleep 0.01; done; echo 1 >f`, result: "1\n",
+	},
+
+	{name: "a server's output", script: `self act serve tcp 127.0.0.1:80 >r 2>&1 & ready`, result: "listening\n"},
+	{name: "a server of another user", user: "app", script: `self act serve unix /tmp/s >r & ready`, result: "listening\n"},
+	{name: "a server that appends", script: `echo log >r; self act serve unix @s 3>>r & ready`, result: "log\n"},
+	{name: "a server's wrapper", script: `(while :; do self act serve unix @s >>r || :; done) & ready`, result: "listening\n"},
+	{name: "a wrapper with wait", script: `(self act serve unix @s >r & wait; echo more >>r) & ready`, result: "listening\n"},
+	{name: "a filter of a server", script: `self act serve unix @s | tac >r & ready`, result: "listening\n"},
+	{name: "a server's job", script: `self act serve unix @s 'sleep 1; echo late >r' & ready`, result: "late\n"},
+	{name: "a late client", script: `self act serve unix @s & ready; (sleep 1; self act ask @s >r) &`, result: "response\n"},
+	{name: "a job that listens and sleeps", script: `self act doze >r & ready`, result: "late\n"},
+
+	{name: "a job that sleeps long", script: `exec >r; echo one; (sleep 1000; echo two) &`, failure: "end the script with `wait`"},
+	{name: "a watchdog", script: `(sleep 600; kill $$) & echo whole >r`, failure: "or kill the job there"},
+	{name: "a reader without an end", script: `mkfifo /tmp/f; tac <>/tmp/f >r &`, failure: `"tac"`},
+	{name: "a server with a result", script: `self act serve unix @s 3>r.log & ready`, failure: `"/out/r.log" open`},
+}
+
+// testEnd runs its cases at the same time, because they mostly sleep.
+func testEnd(t *testing.T, c *containerWorld) {
+	const prelude = "mkfifo /tmp/ready; ready() { cat /tmp/ready; }\n"
+	var cases sync.WaitGroup
+	defer cases.Wait()
+	for _, e := range endings {
+		cases.Go(func() {
+			t.Run(e.name, func(t *testing.T) {
+				c, spec := c.withOwnFiles(t), as(e.user, shell(prelude+e.script))
+				if e.failure != "" {
+					c.failsWith(spec, e.failure)
+					return
+				}
+
+				c.ok(c.in(spec))
+				if got := c.Read("/out/r"); got != e.result {
+					t.Errorf("the result is %q, want %q", got, e.result)
+				}
+			})
+		})
+	}
+}
+
+func init() {
+	actions["serve"], actions["doze"] = serve, doze
+	actions["ask"] = func(a []string) error {
+		server, err := net.Dial("unix", a[0])
+		if err != nil {
+			return err
+		}
+		return second(io.Copy(os.Stdout, server))
+	}
+}
+
+func sayReady() error { return os.WriteFile("/tmp/ready", nil, 0) }
+
+// serve is an action, which listens at a network and address. A further argument is a script that
+// it starts.
+func serve(a []string) error {
+	l, err := net.Listen(a[0], a[1])
+	if err == nil && len(a) > 2 {
+		err = exec.Command("sh", "-c", a[2]).Start()
+	}
+	if err != nil {
+		return err
+	}
+
+	fmt.Println("listening")
+	for err = sayReady(); err == nil; {
+		var client net.Conn
+		if client, err = l.Accept(); err == nil {
+			err = errors.Join(second(fmt.Fprintln(client, "response")), client.Close())
+		}
+	}
+	return err
+}
+
+// doze is an action, which has a listening socket, but sleeps before it prints its result.
+func doze([]string) error {
+	l, err := net.Listen("unix", "@s")
+	if err := errors.Join(err, sayReady()); err != nil {
+		return err
+	}
+	defer l.Close()
+
+	for rest := (unix.Timespec{Sec: 1}); unix.Nanosleep(&rest, &rest) == unix.EINTR; {
+	}
+	return second(fmt.Println("late"))
+}

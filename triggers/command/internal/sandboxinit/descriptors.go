@@ -1,0 +1,115 @@
+package sandboxinit
+
+import (
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file reads what the processes of a container have open.
+
+// findListeners returns the directories in /proc of the processes that have a listening socket.
+func findListeners() map[string]bool {
+	sockets := sync.OnceValue(listeningSockets) // slow: the kernel walks the machine's TCP table
+	listeners := map[string]bool{}
+	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/*") // the pattern is valid
+	for _, descriptor := range descriptors {
+		target, _ := os.Readlink(descriptor) // it may have been closed
+		if strings.HasPrefix(target, "socket:") && sockets()[target] {
+			listeners[path.Dir(path.Dir(descriptor))] = true
+		}
+	}
+	return listeners
+}
+
+// listeningSockets returns the container's, as the targets of links in /proc/PID/fd.
+func listeningSockets() map[string]bool {
+	const tcpListen, unixAccepts = "0A", "00010000" // TCP_LISTEN and __SO_ACCEPTCON
+	tables := []struct {
+		name, state string // the fourth column has the state
+		inode       int
+	}{{"tcp", tcpListen, 9}, {"tcp6", tcpListen, 9}, {"unix", unixAccepts, 6}}
+
+	sockets := map[string]bool{}
+	for _, table := range tables {
+		text, _ := os.ReadFile("/proc/net/" + table.name) // the kernel may lack IPv6
+		for line := range strings.Lines(string(text)) {
+			if columns := strings.Fields(line); len(columns) > table.inode && columns[3] == table.state {
+				sockets["socket:["+columns[table.inode]+"]"] = true
+			}
+		}
+	}
+	return sockets
+}
+
+// An openFile is a regular file that a process has open, as in proc_pid_fdinfo(5).
+type openFile struct {
+	unix.Stat_t
+	descriptor      string
+	position, flags int64
+}
+
+// openFiles skips the descriptors that are closed meanwhile.
+func openFiles(pid int) (files []openFile) {
+	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // the pattern is valid
+	for _, descriptor := range descriptors {
+		f := openFile{descriptor: descriptor}
+		if unix.Stat(descriptor, &f.Stat_t) != nil || f.Mode&unix.S_IFMT != unix.S_IFREG {
+			continue
+		}
+
+		info, _ := os.ReadFile(strings.Replace(descriptor, "/fd/", "/fdinfo/", 1))
+		if _, err := fmt.Sscanf(string(info), "pos: %d\nflags: %o", &f.position, &f.flags); err == nil {
+			files = append(files, f)
+		}
+	}
+	return files
+}
+
+// openResult returns a file of a volume that a process has open for writing and that is not a log,
+// or "". A log is open for appending, or is the standard output or error.
+func openResult(pid int, view uint64) string {
+	files, logs := openFiles(pid), map[uint64]bool{}
+	for _, f := range files {
+		if number, _ := strconv.Atoi(path.Base(f.descriptor)); number == unix.Stdout || number == unix.Stderr {
+			logs[f.Ino] = logs[f.Ino] || f.Dev == view
+		}
+	}
+
+	for _, f := range files {
+		isLog := logs[f.Ino] || f.flags&unix.O_APPEND != 0
+		if f.Dev == view && f.Nlink > 0 && f.flags&unix.O_ACCMODE != unix.O_RDONLY && !isLog {
+			name, _ := os.Readlink(f.descriptor) // it may have been closed
+			return name
+		}
+	}
+	return ""
+}
+
+// hasUnreadFile reports whether a process is not at the end of a file that it reads, or has yet to
+// open a file that is among its arguments.
+func hasUnreadFile(pid int, args []string) bool {
+	files := openFiles(pid)
+	for _, name := range args {
+		if !path.IsAbs(name) {
+			name = fmt.Sprintf("/proc/%d/cwd/%s", pid, name)
+		}
+
+		var named unix.Stat_t
+		hasData := unix.Stat(name, &named) == nil && named.Mode&unix.S_IFMT == unix.S_IFREG && named.Size > 0
+		if hasData && !slices.ContainsFunc(files, func(f openFile) bool { return f.Dev == named.Dev && f.Ino == named.Ino }) {
+			return true
+		}
+	}
+
+	return slices.ContainsFunc(files, func(f openFile) bool {
+		return f.flags&unix.O_ACCMODE == unix.O_RDONLY && f.position < f.Size
+	})
+}

@@ -1,0 +1,173 @@
+package sandboxinit
+
+import (
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file tells the idle servers among a container's leftovers from its jobs, by what /proc
+// says. A process that cannot be shown to be a server is a job.
+//
+// A server has a listening socket, or descends from a process that has one. It is idle if none of
+// its threads is busy or sleeps, and it has no result open. A parent that only waits for servers
+// counts as a server. So do `sleep` and `tail -f` where they keep a container alive: the kernel
+// shows nothing that tells those from a job, but what the two programs do is known.
+
+// A leftover is a process of a container that has outlived the command.
+type leftover struct {
+	process
+	args     []string
+	threads  map[string]thread // by their directories in /proc
+	listens  bool
+	result   string // see openResult
+	children leftovers
+}
+
+type leftovers []*leftover
+
+// lookAtLeftovers skips the processes that have ended.
+func lookAtLeftovers(view uint64) (left leftovers) {
+	listeners := findListeners()
+	for _, dir := range leftoverDirs() {
+		p, ok := readProcess(dir + "/stat")
+		threads := readThreads(dir)
+		if !ok || len(threads) == 0 {
+			continue
+		}
+
+		args, _ := os.ReadFile(dir + "/cmdline") // without them it is a job
+		left = append(left, &leftover{
+			process: p, args: strings.Split(string(args), "\x00"), threads: threads, listens: listeners[dir], result: openResult(p.id, view),
+		})
+	}
+
+	for _, p := range left {
+		p.children = left.childrenOf(p.id)
+	}
+	return left
+}
+
+func leftoverDirs() []string {
+	dirs, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
+	return slices.DeleteFunc(dirs, func(dir string) bool { return dir == "/proc/1" })
+}
+
+func (l leftovers) childrenOf(parent int) leftovers {
+	return slices.DeleteFunc(slices.Clone(l), func(p *leftover) bool { return p.parent != parent })
+}
+
+// isUnchanged reports whether no thread has run since the look. A look takes time, so without this
+// check it could miss work that passes from one thread to another.
+func (l leftovers) isUnchanged() bool {
+	before, now := map[string]thread{}, map[string]thread{}
+	for _, p := range l {
+		maps.Copy(before, p.threads)
+	}
+	for _, dir := range leftoverDirs() {
+		maps.Copy(now, readThreads(dir))
+	}
+	return maps.Equal(before, now)
+}
+
+// divide returns the idle servers and the jobs. The remaining processes cannot go on before one of
+// those does: they wait for a child, or read a pipe.
+func (l leftovers) divide() (servers, jobs leftovers) {
+	seen := map[*leftover]bool{}
+	var visit func(p *leftover, isBelowServer bool) (isServer bool)
+	visit = func(p *leftover, isBelowServer bool) bool {
+		seen[p] = true
+		hasOnlyServers := true
+		for _, child := range p.children {
+			hasOnlyServers = visit(child, isBelowServer || p.listens) && hasOnlyServers
+		}
+
+		isIdle := !p.has(busy) && !p.has(sleeping) && !p.has(writing)
+		isPassive := isIdle && !p.listens && !p.has(awaitingEvent)
+		isServer := false
+		switch {
+		case p.writesNoFile():
+			isServer = p.isKeepAlive()
+			isPassive = p.has(readingPipe)
+		case isPassive && p.has(readingPipe):
+		case isPassive:
+			isServer = hasOnlyServers && p.result == "" && (isBelowServer || len(p.children) > 0)
+			isPassive = !hasOnlyServers
+		case p.listens || isBelowServer:
+			isServer = isIdle && p.result == ""
+		}
+
+		if isServer {
+			servers = append(servers, p)
+		} else if !isPassive {
+			jobs = append(jobs, p)
+		}
+		return isServer
+	}
+
+	for _, p := range l.childrenOf(1) {
+		visit(p, false)
+	}
+	for _, p := range l {
+		if !seen[p] { // its parent ended during the look
+			jobs = append(jobs, p)
+		}
+	}
+	return servers, jobs
+}
+
+func (p *leftover) has(a activity) bool {
+	for _, t := range p.threads {
+		if t.activity == a {
+			return true
+		}
+	}
+	return false
+}
+
+// program returns the name by which a process was started. A script has its interpreter's.
+func (p *leftover) program() string { return path.Base(p.args[0]) }
+
+// writesNoFile reports whether a process only inherits the results that it has open.
+func (p *leftover) writesNoFile() bool { return p.program() == "sleep" || p.program() == "tail" }
+
+// isKeepAlive reports whether a process is a sleep that no process will see end, or a tail that
+// follows files and has copied all of them.
+func (p *leftover) isKeepAlive() bool {
+	if p.program() == "sleep" {
+		return p.parent == 1 || slices.Contains(p.args, "infinity")
+	}
+
+	endsByItself := slices.ContainsFunc(p.args, func(arg string) bool { return strings.HasPrefix(arg, "--pid") })
+	return !endsByItself && !p.has(busy) && !p.has(readingPipe) && !p.has(writing) && !hasUnreadFile(p.id, p.args[1:])
+}
+
+// names returns the names of the first few processes.
+func (l leftovers) names() (names []string) {
+	for _, p := range l[:min(len(l), maxLeftovers)] {
+		names = append(names, p.name)
+	}
+	return names
+}
+
+// serversResult returns a result that a listening process has open, or "".
+func (l leftovers) serversResult() string {
+	const maxText = 1000 // bytes, so that it fits into a message
+	for _, p := range l {
+		if p.listens && p.result != "" {
+			return p.result[max(0, len(p.result)-maxText):]
+		}
+	}
+	return ""
+}
+
+func (l leftovers) signal(signal unix.Signal) {
+	for _, p := range l {
+		_ = unix.Kill(p.id, signal) // it may have ended
+	}
+}
