@@ -322,6 +322,11 @@ func (p *Process) publish(u Usage) {
 	p.checkTasks(u.tasks)
 
 	p.mu.Lock()
-	defer p.mu.Unlock()
+	hasChanged := u != p.usage
 	p.usage = u
+	p.mu.Unlock()
+
+	if changed := p.view.call.UsageChanged; hasChanged && changed != nil {
+		changed()
+	}
 }
