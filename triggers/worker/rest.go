@@ -134,4 +134,6 @@ func (p *process) signalAt(cpu time.Duration) (timer cpuTimer, err error) {
 	return timer, nil
 }
 
-func (t cpuTimer) delete() { _, _, _ = unix.RawSyscall(unix.SYS_TIMER_DELETE, uintptr(t), 0, 0) } // it exists
+func (t cpuTimer) delete() {
+	_, _, _ = unix.RawSyscall(unix.SYS_TIMER_DELETE, uintptr(t), 0, 0) // the timer exists
+}

@@ -33,8 +33,9 @@ func endContainer(c child, view uint64) (killed Leftovers, err error) {
 			continue
 		}
 
+		waited += pause
 		servers, jobs := left.divide()
-		if waited += pause; waited > jobGrace {
+		if waited > jobGrace {
 			if len(jobs) == 0 {
 				jobs = left
 			}
