@@ -1,7 +1,5 @@
 package wake
 
-import "fmt"
-
 // Stepper is the part of a Host for calls that work in steps.
 type Stepper interface {
 	Again() error
@@ -18,9 +16,5 @@ type Stepper interface {
 // limit on steps, and `wakefs function cancel` ends them. They yield to new events, but later
 // events of the same file or schedule wait for the last step. HandleBatch uses [Context.Postpone].
 func (c *Context) Again() error {
-	if err := c.beginOutbound(0); err != nil {
-		return fmt.Errorf("again: %w", err)
-	}
-
-	return c.host.Again()
+	return c.tell("again", c.host.Again)
 }

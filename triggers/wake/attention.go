@@ -1,7 +1,5 @@
 package wake
 
-import "fmt"
-
 // A Problem is something that needs a person, as `wakefs status` shows it.
 type Problem struct {
 	ID     string // stays the same while the problem lasts, although the texts may change
@@ -26,9 +24,5 @@ type Monitor interface {
 // The script needs //wake:allow status, and must belong to root or to the user who runs the node.
 // The list is that of the moment, and not a part of the call's transaction.
 func (c *Context) Attention() ([]Problem, error) {
-	if err := c.beginOutbound(0); err != nil {
-		return nil, fmt.Errorf("status: %w", err)
-	}
-
-	return c.host.Attention()
+	return c.ask("status", c.host.Attention)
 }

@@ -110,8 +110,9 @@ type Cmd struct {
 	// Stdout and Stderr receive the program's output. If one is nil, its lines go to the log.
 	Stdout, Stderr io.Writer
 
-	c    *Context
-	exit Exit // of its last run
+	c      *Context
+	exit   Exit   // of its last run
+	stderr []byte // the end of that run's standard error
 }
 
 // A Terminal describes where a command line was typed. The program then has the current folder and
@@ -240,7 +241,7 @@ func (cmd *Cmd) Run() error {
 		run.Stdout = tail // the host then keeps the order of the two
 	}
 	exit, err := c.host.RunCommand(&run)
-	cmd.exit = exit
+	cmd.exit, cmd.stderr = exit, tail.last
 	c.programCPU.Add(int64(exit.Used.CPU))
 	c.read.Add(exit.Used.Read)
 	c.written.Add(exit.Used.Write)
@@ -286,20 +287,14 @@ func (cmd *Cmd) check() error {
 	invalid := func(format string, args ...any) error {
 		return fmt.Errorf("run %.64s: %s: %w", cmd.Args[0], fmt.Sprintf(format, args...), fs.ErrInvalid)
 	}
-	paths := append(append([]string{}, cmd.Paths...), cmd.From...)
-	for _, dir := range []string{cmd.Dir, cmd.Results, cmd.State} {
-		if dir != "" {
-			paths = append(paths, dir)
-		}
-	}
+	folders := slices.DeleteFunc([]string{cmd.Dir, cmd.Results, cmd.State}, func(dir string) bool { return dir == "" })
+	paths := slices.Concat(cmd.Paths, cmd.From, folders)
 	size := 0
-	for _, list := range [][]string{cmd.Args, cmd.Env, paths} {
-		for _, word := range list {
-			if len(word) > maxArgument || strings.IndexByte(word, 0) >= 0 {
-				return invalid("%.40q has a zero byte or more than %d bytes; pass data through Stdin", word, maxArgument)
-			}
-			size += len(word) + 1
+	for _, word := range slices.Concat(cmd.Args, cmd.Env, paths) {
+		if len(word) > maxArgument || strings.IndexByte(word, 0) >= 0 {
+			return invalid("%.40q has a zero byte or more than %d bytes; pass data through Stdin", word, maxArgument)
 		}
+		size += len(word) + 1
 	}
 	if size > MaxCommand {
 		return invalid("the command has %d bytes, the limit is %d; pass long lists through Stdin", size, MaxCommand)

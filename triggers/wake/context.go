@@ -1,10 +1,12 @@
 package wake
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"path"
 	"strings"
 	"sync"
@@ -85,7 +87,7 @@ func End(c *Context) error {
 func (c *Context) begin(op, name string) (string, error) {
 	clean, err := clean(name)
 	if err == nil {
-		err = c.alive()
+		err = c.beginRequest()
 	}
 	if err != nil {
 		return "", pathErr(op, name, err)
@@ -93,7 +95,6 @@ func (c *Context) begin(op, name string) (string, error) {
 	for _, w := range c.writersAt(clean) {
 		w.flush()
 	}
-	c.ops.Add(1)
 	return clean, nil
 }
 
@@ -114,11 +115,10 @@ const anywhere = ""
 
 // forgetPaths notes that the files at and below a clean path get other names.
 func (c *Context) forgetPaths(p string) {
-	writers := c.writersAt(p)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, w := range writers {
-		if _, isOpen := c.mu.writers[w]; isOpen {
+	for w, at := range c.mu.writers {
+		if isWithin(at, p) {
 			c.mu.writers[w] = anywhere
 		}
 	}
@@ -131,6 +131,26 @@ func (c *Context) alive() error {
 		return errEnded
 	}
 	return nil
+}
+
+// beginRequest checks that the handler is still running, and counts one operation.
+func (c *Context) beginRequest() error {
+	c.ops.Add(1)
+	return c.alive()
+}
+
+// ask makes one operation of a request without a path. The host's errors name the request.
+func (c *Context) ask[T any](op string, request func() (T, error)) (none T, _ error) {
+	if err := c.beginRequest(); err != nil {
+		return none, fmt.Errorf("%s: %w", op, err)
+	}
+	return request()
+}
+
+// tell is ask without a result.
+func (c *Context) tell(op string, request func() error) error {
+	_, err := c.ask(op, func() (any, error) { return nil, request() })
+	return err
 }
 
 // Trigger returns the name of the trigger: the script's file name without ".go".
@@ -173,11 +193,8 @@ func (c *Context) readWhole(name string) (data []byte, whole bool, err error) {
 		return nil, false, err
 	}
 	data, whole, err = c.host.ReadWhole(p)
-	if err != nil {
-		return nil, false, pathErr("open", name, err)
-	}
 	c.read.Add(int64(len(data)))
-	return data, whole, nil
+	return data, whole, pathErr("open", name, err)
 }
 
 // ReadFile returns the contents of a file.
@@ -192,20 +209,11 @@ func (c *Context) ReadFile(name string) ([]byte, error) {
 	defer f.Close()
 	// The size is only a hint, and has not been checked against the budget: limit the allocation.
 	size := min(f.Size(), c.inv.Budget.Read)
-	buf := make([]byte, 0, min(size, 64<<20)+1)
-	for {
-		if len(buf) == cap(buf) {
-			buf = append(buf, 0)[:len(buf)]
-		}
-		n, err := f.ReadAt(buf[len(buf):min(cap(buf), len(buf)+maxIO)], int64(len(buf)))
-		buf = buf[:len(buf)+n]
-		if err == io.EOF {
-			return buf, nil
-		}
-		if err != nil {
-			return nil, err
-		}
+	all := bytes.NewBuffer(make([]byte, 0, min(size, 64<<20)+bytes.MinRead))
+	if _, err := all.ReadFrom(io.NewSectionReader(f, 0, math.MaxInt64)); err != nil {
+		return nil, err
 	}
+	return all.Bytes(), nil
 }
 
 // WriteFile replaces the contents of a file with data. A missing file and missing parent
@@ -376,8 +384,5 @@ func (c *Context) onPaths(op, oldName, newName string, do func(o, n string) erro
 			}
 		}
 	}
-	if err != nil {
-		return pathErr(op, oldName, err)
-	}
-	return nil
+	return pathErr(op, oldName, err)
 }

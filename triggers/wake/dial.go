@@ -2,7 +2,6 @@ package wake
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"time"
 )
@@ -46,10 +45,7 @@ type Conn struct {
 // against the read budget, and the time against the wall-clock budget. The log records the
 // destination, the bytes and the time.
 func (c *Context) Dial(address string) (*Conn, error) {
-	if err := c.beginOutbound(0); err != nil {
-		return nil, fmt.Errorf("tcp: %w", err)
-	}
-	h, err := c.host.Dial(context.Background(), address)
+	h, err := c.ask("tcp", func() (HostConn, error) { return c.host.Dial(context.Background(), address) })
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,7 @@ package wake
 import (
 	"errors"
 	"fmt"
-	"io"
+	"io/fs"
 	"slices"
 	"strings"
 )
@@ -42,17 +42,16 @@ func discardLog(string, ...any) {}
 // emptyColumns reads the rows, and returns the positions of the unnamed columns without a value.
 func (t *table) emptyColumns() ([]int, error) {
 	empty := t.unnamed
-	for len(empty) > 0 {
-		row, err := t.next()
-		if err == io.EOF || errors.As(err, new(*badRecord)) { // the second reading ends at the same place
-			break
+	err := t.eachRecord(func(row []string) error {
+		if empty = slices.DeleteFunc(empty, func(i int) bool { return !isBlank(row[i]) }); len(empty) == 0 {
+			return fs.SkipAll
 		}
-		if err != nil {
-			return nil, err
-		}
-		empty = slices.DeleteFunc(empty, func(i int) bool { return !isBlank(row[i]) })
+		return nil
+	})
+	if err == fs.SkipAll || errors.As(err, new(*badRecord)) { // the second reading ends at the same place
+		err = nil
 	}
-	return empty, nil
+	return empty, err
 }
 
 func isBlank(value string) bool { return strings.TrimSpace(value) == "" }

@@ -91,8 +91,12 @@ type contextError struct {
 func (e *contextError) Error() string { return e.text }
 func (e *contextError) Unwrap() error { return e.is }
 
-// pathErr wraps err in a *fs.PathError, replacing an existing one. err must not be nil or io.EOF.
+// pathErr wraps err in a *fs.PathError, replacing an existing one. It returns nil for nil. err
+// must not be io.EOF.
 func pathErr(op, name string, err error) error {
+	if err == nil {
+		return nil
+	}
 	if pe, ok := err.(*fs.PathError); ok {
 		err = pe.Err
 	}

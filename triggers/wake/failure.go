@@ -13,10 +13,8 @@ package wake
 // event becomes a dead letter with both errors. There is no such call for an event that was
 // canceled or held back.
 func (c *Context) Failure() string {
-	if c.alive() != nil {
+	if c.beginRequest() != nil {
 		return ""
 	}
-
-	c.ops.Add(1)
 	return c.host.Failure()
 }

@@ -204,19 +204,15 @@ func (f *File) ReadAt(p []byte, off int64) (int, error) {
 
 // readHost makes one request for at most maxIO bytes. A short read always returns an error.
 func (f *File) readHost(p []byte, off int64) (int, error) {
-	if err := f.c.alive(); err != nil {
+	if err := f.c.beginRequest(); err != nil {
 		return 0, pathErr("read", f.path, err)
 	}
-	f.c.ops.Add(1)
 	n, err := f.h.ReadAt(p[:min(len(p), maxIO)], off)
 	f.c.read.Add(int64(n))
-	if err != nil && !errors.Is(err, io.EOF) {
-		return n, pathErr("read", f.path, err)
-	}
-	if err != nil {
+	if errors.Is(err, io.EOF) {
 		return n, io.EOF
 	}
-	return n, nil
+	return n, pathErr("read", f.path, err)
 }
 
 // Seek implements io.Seeker. io.SeekEnd refers to the size that the file had when it was opened.
@@ -254,10 +250,7 @@ func (f *File) Close() error {
 	if err := f.c.alive(); err != nil {
 		return pathErr("close", f.path, err)
 	}
-	if err := h.Close(); err != nil {
-		return pathErr("close", f.path, err)
-	}
-	return nil
+	return pathErr("close", f.path, h.Close())
 }
 
 // Writer is a file that is open for writing. Writes are buffered, so an error may be returned by a
@@ -379,11 +372,10 @@ func (w *Writer) flushLocked() {
 
 // writeHostLocked makes one write request and records its error.
 func (w *Writer) writeHostLocked(p []byte) {
-	if err := w.c.alive(); err != nil {
+	if err := w.c.beginRequest(); err != nil {
 		w.err = pathErr("write", w.path, err)
 		return
 	}
-	w.c.ops.Add(1)
 	n, err := w.h.WriteAt(p, w.off)
 	w.off += int64(n)
 	w.c.written.Add(int64(n))
@@ -417,8 +409,5 @@ func (w *Writer) Close() error {
 	if ended {
 		return pathErr("close", w.path, errEnded)
 	}
-	if err := h.Close(); err != nil && w.err == nil {
-		w.err = pathErr("close", w.path, err)
-	}
-	return w.err
+	return cmp.Or(w.err, pathErr("close", w.path, h.Close()))
 }

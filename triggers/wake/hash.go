@@ -1,7 +1,6 @@
 package wake
 
 import (
-	"cmp"
 	"crypto/md5"
 	"crypto/sha1"
 	"crypto/sha256"
@@ -74,15 +73,14 @@ func (c *Context) Copy(src, dst string) (int64, error) {
 		return 0, err
 	}
 	defer f.Close()
-	w, err := c.createBeside(dst, src)
-	if err != nil {
-		return 0, err
-	}
-	n, err := w.share(f)
-	if errors.Is(err, ErrNotSupported) {
-		n, err = io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{f}, f.copyBuffer())
-	}
-	return n, cmp.Or(err, w.Close())
+	var n int64
+	err = c.writeBeside(dst, src, func(w *Writer) (err error) {
+		if n, err = w.share(f); errors.Is(err, ErrNotSupported) {
+			n, err = io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{f}, f.copyBuffer())
+		}
+		return err
+	})
+	return n, err
 }
 
 // share makes a new, empty file share the data of f. It returns ErrNotSupported as Host.Share does,
@@ -91,15 +89,11 @@ func (w *Writer) share(f *File) (int64, error) {
 	if f.Size() <= firstRead {
 		return 0, ErrNotSupported
 	}
-	if err := w.c.alive(); err != nil {
+	if err := w.c.beginRequest(); err != nil {
 		return 0, pathErr("write", w.path, err)
 	}
-	w.c.ops.Add(1)
 	n, err := w.c.host.Share(w.h, f.h, f.Size())
 	w.c.read.Add(n)
 	w.c.written.Add(n)
-	if err != nil {
-		return n, pathErr("write", w.path, err)
-	}
-	return n, nil
+	return n, pathErr("write", w.path, err)
 }

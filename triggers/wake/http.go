@@ -80,8 +80,12 @@ type Outbound interface {
 // function runs only on nodes that allow what the leader allows. A silent server may take the whole
 // wall-clock budget, unless the request is signed for S3.
 func (c *Context) HTTP(r Request) (Response, error) {
-	if err := c.beginOutbound(len(r.Body)); err != nil {
+	if err := c.beginRequest(); err != nil {
 		return Response{}, fmt.Errorf("http: %w", err)
+	}
+	if len(r.Body) > MaxBody {
+		return Response{}, fmt.Errorf("http: the request body has %d bytes, the limit is %d (BodyFile has none): %w",
+			len(r.Body), MaxBody, ErrFileTooLarge)
 	}
 	if r.BodyFile == "" && (r.BodyOffset != 0 || r.BodyLength != 0) {
 		return Response{}, fmt.Errorf("http: BodyOffset and BodyLength need a BodyFile: %w", fs.ErrInvalid)
@@ -112,7 +116,7 @@ func (c *Context) transfer(r Request) (Response, error) {
 		}
 		defer f.Close()
 		// The server may respond before it has read the whole request.
-		if r.ResponseFile != "" && c.names(r.ResponseFile, f) {
+		if old, err := c.Stat(r.ResponseFile); err == nil && old.Ino() == f.info.Ino() {
 			return Response{}, fmt.Errorf("http: BodyFile and ResponseFile are the same file: %w", fs.ErrInvalid)
 		}
 		file = f.h
@@ -152,20 +156,9 @@ func (r *Request) bodySize(f *File) (int64, error) {
 	return cmp.Or(r.BodyLength, rest), nil
 }
 
-// names reports whether name leads to the open file f.
-func (c *Context) names(name string, f *File) bool {
-	info, err := c.Stat(name)
-	return err == nil && info.Ino() == f.info.Ino()
-}
-
 // save writes a response body to the request's ResponseFile.
-func (c *Context) save(r *Request, body io.Reader) (err error) {
-	var w *Writer
-	if r.BodyFile != "" {
-		w, err = c.CreateFrom(r.ResponseFile, r.BodyFile)
-	} else {
-		w, err = c.Create(r.ResponseFile)
-	}
+func (c *Context) save(r *Request, body io.Reader) error {
+	w, err := c.createFromAny(r.ResponseFile, r.BodyFile)
 	if err != nil {
 		return err
 	}
@@ -183,26 +176,9 @@ func (c *Context) save(r *Request, body io.Reader) (err error) {
 // Secret returns the value of a secret. The script must declare it in a //wake:secret directive,
 // and it must have been set with `wakefs secret set`.
 func (c *Context) Secret(name string) (string, error) {
-	if err := c.beginOutbound(0); err != nil {
-		return "", fmt.Errorf("secret %s: %w", name, err)
-	}
-	return c.host.Secret(name)
+	return c.ask("secret "+name, func() (string, error) { return c.host.Secret(name) })
 }
 
 // Key returns an idempotency key of 32 hexadecimal digits. It is the same for every attempt to
 // handle an event, or a batch of the same events, and differs for all others.
 func (c *Context) Key() string { return c.inv.Key }
-
-// beginOutbound checks that the handler is still running and that the body is not too large, and
-// counts one operation.
-func (c *Context) beginOutbound(body int) error {
-	if err := c.alive(); err != nil {
-		return err
-	}
-	if body > MaxBody {
-		return fmt.Errorf("the request body has %d bytes, the limit is %d (BodyFile has none): %w", body, MaxBody,
-			ErrFileTooLarge)
-	}
-	c.ops.Add(1)
-	return nil
-}

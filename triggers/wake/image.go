@@ -3,10 +3,11 @@ package wake
 import (
 	"bufio"
 	"cmp"
+	"errors"
 	"fmt"
 	"image"
 	"image/color"
-	"image/gif"
+	_ "image/gif" // registers its format
 	"image/jpeg"
 	"image/png"
 	"io"
@@ -15,8 +16,8 @@ import (
 
 	"golang.org/x/image/bmp"
 	"golang.org/x/image/draw"
-	"golang.org/x/image/tiff"
-	"golang.org/x/image/webp"
+	_ "golang.org/x/image/tiff" // registers its format
+	_ "golang.org/x/image/webp" // registers its format
 )
 
 // MaxPixels is the size of the largest image that Thumbnail decodes, in pixels. The decoded image,
@@ -37,15 +38,22 @@ func (c *Context) Thumbnail(src, dst string, max int) error {
 	if max < 1 {
 		return pathErr("thumbnail", src, fmt.Errorf("max %d: %w", max, ErrFormat))
 	}
-	small, format, err := c.scaledImage(src, max)
+	f, err := c.Open(src)
 	if err != nil {
 		return err
 	}
+	defer f.Close()
+	img, format, err := c.decodeImage(f)
+	if err != nil {
+		return pathErr("thumbnail", src, err)
+	}
+	small := upright(shrink(img, max), orientation(inPlace{f}, imageFormats[format].exif))
+
 	w, err := c.CreateFrom(dst, src)
 	if err != nil {
 		return err
 	}
-	if format == "JPEG" {
+	if format == "jpeg" {
 		err = jpeg.Encode(w, small, &jpeg.Options{Quality: 85})
 	} else {
 		err = png.Encode(w, small)
@@ -53,68 +61,21 @@ func (c *Context) Thumbnail(src, dst string, max int) error {
 	return cmp.Or(err, w.Close())
 }
 
-// An imageFormat describes a format that Thumbnail can read.
-type imageFormat struct {
-	name   string
-	magic  string // the first bytes of a file; ? matches any byte
-	decode func(io.Reader) (image.Image, error)
-	config func(io.Reader) (image.Config, error)
-	// copies is how many copies of the image the decoder holds at once.
-	copies int64
+// imageFormats has the formats that Thumbnail can read, by their names in package image.
+var imageFormats = map[string]struct {
+	copies int64    // of the image, which the decoder holds at once
 	exif   findEXIF // nil if the format has no EXIF data
+}{
+	"jpeg": {1, exifInJPEG}, "png": {1, exifInPNG}, "gif": {1, nil},
+	"webp": {2, exifInWebP}, "tiff": {2, exifInTIFF}, "bmp": {1, nil},
 }
 
-var imageFormats = []imageFormat{
-	{"JPEG", "\xff\xd8\xff", jpeg.Decode, jpeg.DecodeConfig, 1, exifInJPEG},
-	{"PNG", "\x89PNG\r\n\x1a\n", png.Decode, png.DecodeConfig, 1, exifInPNG},
-	{"GIF", "GIF8?a", gif.Decode, gif.DecodeConfig, 1, nil},
-	{"WebP", "RIFF????WEBP", webp.Decode, webp.DecodeConfig, 2, exifInWebP},
-	{"TIFF", "II*\x00", tiff.Decode, tiff.DecodeConfig, 2, exifInTIFF},
-	{"TIFF", "MM\x00*", tiff.Decode, tiff.DecodeConfig, 2, exifInTIFF},
-	{"BMP", "BM", bmp.Decode, bmp.DecodeConfig, 1, nil},
-}
+// Package bmp registers only the files whose reserved bytes are zero, although it reads the others.
+func init() { image.RegisterFormat("bmp", "BM", bmp.Decode, bmp.DecodeConfig) }
 
-func (f *imageFormat) matches(head []byte) bool {
-	if len(head) < len(f.magic) {
-		return false
-	}
-	for i := range len(f.magic) {
-		if f.magic[i] != '?' && f.magic[i] != head[i] {
-			return false
-		}
-	}
-	return true
-}
-
-// scaledImage returns the image in src, scaled down and rotated upright, and the name of its
-// format.
-func (c *Context) scaledImage(src string, max int) (image.Image, string, error) {
-	f, err := c.Open(src)
-	if err != nil {
-		return nil, "", err
-	}
-	defer f.Close()
-	head := make([]byte, 16)
-	n, err := io.ReadFull(f, head)
-	if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
-		return nil, "", err
-	}
-	for _, format := range imageFormats {
-		if !format.matches(head[:n]) {
-			continue
-		}
-		img, err := c.decodeImage(f, format)
-		if err != nil {
-			return nil, "", pathErr("thumbnail", src, err)
-		}
-		return upright(shrink(img, max), orientation(f, format.exif)), format.name, nil
-	}
-	return nil, "", pathErr("thumbnail", src, fmt.Errorf("%w: %s", ErrFormat, unknownImage(head[:n])))
-}
-
-// unknownImage explains why a file that starts with head cannot be decoded.
+// unknownImage explains why a file that starts with these 12 bytes cannot be decoded.
 func unknownImage(head []byte) string {
-	if len(head) >= 12 && string(head[4:8]) == "ftyp" {
+	if string(head[4:8]) == "ftyp" {
 		switch brand := string(head[8:12]); {
 		case strings.HasPrefix(brand, "avi"):
 			return "AVIF is not supported; save it as JPEG"
@@ -125,23 +86,30 @@ func unknownImage(head []byte) string {
 	return "not a JPEG, PNG, GIF, WebP, TIFF or BMP image"
 }
 
-func (c *Context) decodeImage(f *File, format imageFormat) (image.Image, error) {
+// decodeImage returns the image in f, and the name of its format.
+func (c *Context) decodeImage(f *File) (image.Image, string, error) {
 	fromStart := func() io.Reader {
-		whole := io.NewSectionReader(inPlace{f}, 0, f.Size())
-		if format.name == "TIFF" {
-			return whole
-		}
-		return bufio.NewReader(whole)
+		return struct { // package image would hide the ReadAt of a reader that lacks Peek
+			*bufio.Reader
+			io.ReaderAt
+		}{bufio.NewReader(io.NewSectionReader(inPlace{f}, 0, f.Size())), inPlace{f}}
 	}
-	cfg, err := format.config(fromStart())
+	head := make([]byte, 12)
+	if _, err := (inPlace{f}).ReadAt(head, 0); err != nil && err != io.EOF {
+		return nil, "", err
+	}
+	cfg, format, err := image.DecodeConfig(fromStart())
+	if imageFormats[format].copies == 0 {
+		err = errors.New(unknownImage(head))
+	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
+		return nil, "", fmt.Errorf("%w: %w", ErrFormat, err)
 	}
-	size := bytesPerPixel(cfg.ColorModel) * format.copies
-	if format.name == "JPEG" {
+	size := bytesPerPixel(cfg.ColorModel) * imageFormats[format].copies
+	if format == "jpeg" {
 		size = jpegBytesPerPixel(f)
 	}
-	if format.name == "TIFF" { // the decoder copies its buffer as it grows
+	if format == "tiff" { // the decoder copies its buffer as it grows
 		switch cfg.ColorModel {
 		case color.RGBA64Model:
 			size = size * 5 / 4
@@ -151,18 +119,18 @@ func (c *Context) decodeImage(f *File, format imageFormat) (image.Image, error) 
 	}
 	pixels := int64(cfg.Width) * int64(cfg.Height)
 	if budget := c.inv.Budget.Memory / 4 * 3; pixels > MaxPixels || pixels*size > budget {
-		return nil, fmt.Errorf("%w: %d × %d needs %d MiB of memory; "+
+		return nil, "", fmt.Errorf("%w: %d × %d needs %d MiB of memory; "+
 			"the limits are %d pixels and 3/4 of the memory budget",
 			ErrImageTooLarge, cfg.Width, cfg.Height, pixels*size>>20, MaxPixels)
 	}
 	if pixels*size >= largeAlloc {
 		debug.FreeOSMemory()
 	}
-	img, err := format.decode(fromStart())
+	img, _, err := image.Decode(fromStart())
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
+		return nil, "", fmt.Errorf("%w: %w", ErrFormat, err)
 	}
-	return img, nil
+	return img, format, nil
 }
 
 // largeAlloc is the allocation size, in bytes, that justifies collecting garbage first. The node
@@ -170,7 +138,7 @@ func (c *Context) decodeImage(f *File, format imageFormat) (image.Image, error) 
 const largeAlloc = 8 << 20
 
 // inPlace gives a decoder random access to the file, without which that of TIFF would buffer all of
-// it in memory. Small reads are served from the file's read-ahead buffer.
+// it in memory. Small reads, as of package zip, are served from the file's read-ahead buffer.
 type inPlace struct{ *File }
 
 func (f inPlace) ReadAt(p []byte, off int64) (int, error) {
@@ -178,7 +146,7 @@ func (f inPlace) ReadAt(p []byte, off int64) (int, error) {
 		debug.FreeOSMemory() // the decoder collects such reads in a series of growing buffers
 	}
 	if _, err := f.Seek(off, io.SeekStart); err != nil {
-		return 0, err
+		return 0, io.ErrUnexpectedEOF // a negative offset is the fault of the file, not of reading
 	}
 	n, err := io.ReadFull(f.File, p)
 	if err == io.ErrUnexpectedEOF {
@@ -209,9 +177,9 @@ func bytesPerPixel(m color.Model) int64 {
 // samples per pixel, 1 to 4.
 func jpegBytesPerPixel(f *File) int64 {
 	const limit = 15
-	r := &fieldReader{f: f}
+	r := fieldReader{inPlace{f}}
 	frame := r.at(findSegment(r, func(s []byte) bool { return 0xc0 <= s[1] && s[1] <= 0xc2 }), 12)
-	if r.err != nil {
+	if frame[0] == 0 {
 		return limit
 	}
 	samples := int64(frame[9])

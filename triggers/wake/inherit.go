@@ -1,9 +1,11 @@
 package wake
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path"
+	"strings"
 )
 
 // WriteFileFrom is like WriteFile, for a result that is derived from just the source files in from,
@@ -58,22 +60,33 @@ func (c *Context) CreateFrom(name string, from ...string) (*Writer, error) {
 	return c.newWriter(name, f), nil
 }
 
-// createBeside is CreateFrom for a helper that reads src while it writes dst. It refuses to empty
+// createFromAny is CreateFrom, or Create if no source is named.
+func (c *Context) createFromAny(name string, from ...string) (*Writer, error) {
+	if strings.Join(from, "") == "" {
+		return c.Create(name)
+	}
+	return c.CreateFrom(name, from...)
+}
+
+// writeBeside creates a result for a helper that reads src while it writes dst. It refuses to empty
 // src.
-func (c *Context) createBeside(dst, src string) (*Writer, error) {
-	old, err := c.Lstat(dst)
+func (c *Context) writeBeside(dst, src string, write func(*Writer) error) error {
+	if old, err := c.Lstat(dst); err == nil { // CreateFrom reports any error but that of a missing file
+		source, err := c.Stat(src)
+		if err != nil {
+			return err
+		}
+		isOnlyName := old.Ino() == source.Ino() && old.Nlink() == 1
+		if isOnlyName || path.Clean(dst) == path.Clean(src) {
+			return pathErr("create", dst, errOwnSource)
+		}
+	}
+
+	w, err := c.CreateFrom(dst, src)
 	if err != nil {
-		return c.CreateFrom(dst, src) // which reports any error but that of a missing file
+		return err
 	}
-	source, err := c.Stat(src)
-	if err != nil {
-		return nil, err
-	}
-	isOnlyName := old.Ino() == source.Ino() && old.Nlink() == 1
-	if isOnlyName || path.Clean(dst) == path.Clean(src) {
-		return nil, pathErr("create", dst, errOwnSource)
-	}
-	return c.CreateFrom(dst, src)
+	return cmp.Or(write(w), w.Close())
 }
 
 // Inherit gives an existing file the owner and permissions that CreateFrom would give a new one. A

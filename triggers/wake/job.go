@@ -151,7 +151,7 @@ func (r *jobRun) runAndCheck() error {
 		return err
 	}
 
-	if r.Stdout == "" && r.printed > 0 && !r.wrote && r.c.Exists(r.file) {
+	if r.Stdout == "" && r.printed && !r.wrote && r.c.Exists(r.file) {
 		r.c.Logf("%s wrote no file, and what it printed is only in this log; to keep that, "+
 			"repeat `wakefs function new` with --stdout '{out}/{name}.txt'", r.Command[0])
 	}
@@ -167,7 +167,7 @@ type jobRun struct {
 	mates, sources  []string // see unitHost
 
 	// These describe the run of the program.
-	printed     int64  // bytes of standard output
+	printed     bool   // to its standard output
 	wrote       bool   // to a file or a connection
 	madeNothing bool   // see Exit
 	complaint   string // the end of its standard error
@@ -354,7 +354,7 @@ func (r *jobRun) run() error {
 	if slices.Contains(named, name) {
 		return Permanent(fmt.Errorf("what %s prints would replace its input %q; choose another --stdout", r.Command[0], name))
 	}
-	file, err := r.create(name, cmd.From)
+	file, err := r.c.createFromAny(name, cmd.From...) // a scheduled run has no source
 	if err != nil {
 		return err
 	}
@@ -362,18 +362,10 @@ func (r *jobRun) run() error {
 		return err
 	}
 
-	if r.Printed != "" && r.printed == 0 {
+	if r.Printed != "" && !r.printed {
 		return r.c.Remove(name)
 	}
 	return r.narrow(name, cmd.From)
-}
-
-// create makes a result. That of a scheduled run has no source to get its permissions from.
-func (r *jobRun) create(name string, sources []string) (*Writer, error) {
-	if len(sources) == 0 {
-		return r.c.Create(name)
-	}
-	return r.c.CreateFrom(name, sources...)
 }
 
 // narrow closes a result to those who have lost access to its sources while the program ran. The
@@ -394,22 +386,18 @@ func (r *jobRun) narrow(result string, sources []string) error {
 
 // observe runs a command, and records what it did.
 func (r *jobRun) observe(cmd *Cmd, output io.Writer) error {
-	log := &lineLogger{c: r.c}
-	defer log.flush()
-	tail := &tailWriter{to: log}
-	stdout := &streamCounter{to: output}
+	stdout := &tailWriter{to: output}
 	cmd.Stdout = stdout
-	cmd.Stderr = tail
 
 	before := r.c.written.Load()
 	err := cmd.Run()
 	for err == nil && cmd.exit.TookAnother && r.picksItsFile() { // the other file's event is dropped
 		err = cmd.Run()
 	}
-	r.printed = stdout.bytes
+	r.printed = len(stdout.last) > 0
 	r.wrote = r.c.written.Load() > before
 	r.madeNothing = cmd.exit.MadeNothing
-	r.complaint = string(tail.last)
+	r.complaint = string(cmd.stderr)
 	if exit, ok := errors.AsType[*ExitError](err); ok {
 		exit.inJob = true
 	}
@@ -421,17 +409,6 @@ var namesFile = regexp.MustCompile(`\{(?:file|name|stem)\}`)
 // picksItsFile reports whether the command is called for each file, and is not told which.
 func (r *jobRun) picksItsFile() bool {
 	return r.file != "" && len(r.mates) == 0 && !slices.ContainsFunc(slices.Concat(r.Command, r.Env), namesFile.MatchString)
-}
-
-// streamCounter passes data on and counts it.
-type streamCounter struct {
-	to    io.Writer
-	bytes int64
-}
-
-func (s *streamCounter) Write(p []byte) (int, error) {
-	s.bytes += int64(len(p))
-	return s.to.Write(p)
 }
 
 // checkShared returns an error if the user has to choose between "flat" and "mirror".

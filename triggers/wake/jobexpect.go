@@ -56,7 +56,7 @@ func (r *jobRun) checkExpected(list []expectation) error {
 // checkMade returns an error if the program was told where to put a result, and has made nothing.
 // It may skip a file whose earlier result is current.
 func (r *jobRun) checkMade(earlier []expectation) error {
-	if r.Filter || !r.madeNothing || r.Stdout != "" && r.printed > 0 {
+	if r.Filter || !r.madeNothing || r.Stdout != "" && r.printed {
 		return nil
 	}
 	if slices.ContainsFunc(earlier, func(x expectation) bool { return r.isCurrent(x.before) }) {
@@ -85,9 +85,5 @@ func (x *expectation) isMet(c *Context) (bool, error) {
 		return err == nil && (now.Ino() != x.before.Ino() || now.Version() != x.before.Version()), err
 	}
 
-	dir, err := c.begin("stat", path.Dir(x.path))
-	if err != nil {
-		return false, err
-	}
-	return c.host.Made(dir, x.pattern)
+	return c.fromPath("stat", path.Dir(x.path), func(dir string) (bool, error) { return c.host.Made(dir, x.pattern) })
 }

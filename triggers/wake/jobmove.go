@@ -65,7 +65,7 @@ func (r *jobRun) moveUnit(parts []string, folder, reason string) error {
 	if reason != "" {
 		targets = append(targets, targets[0]+reasonEnding)
 	}
-	n, err := r.c.freeNumber(targets)
+	n, err := filenames.FreeNumber(func(n int) (bool, error) { return r.c.areFree(targets, n) })
 	if err != nil {
 		return err
 	}
@@ -144,9 +144,7 @@ func (c *Context) moveGuarded(from, to string) error {
 	case info.IsDir():
 		err = c.moveEntries(from, to)
 	case info.Mode().IsRegular():
-		if _, err = c.Copy(from, to); err == nil {
-			err = c.Chtimes(to, info.AccessTime(), info.ModTime())
-		}
+		err = c.copyEntry(from, to, info)
 	default:
 		return c.Rename(from, to)
 	}
@@ -174,11 +172,7 @@ func (c *Context) moveEntries(from, to string) error {
 	return c.Inherit(to, from)
 }
 
-// freeNumber returns a number with which all paths are free.
-func (c *Context) freeNumber(paths []string) (int, error) {
-	return filenames.FreeNumber(func(n int) (bool, error) { return c.areFree(paths, n) })
-}
-
+// areFree reports whether all paths are free with a number.
 func (c *Context) areFree(paths []string, n int) (bool, error) {
 	for _, p := range paths {
 		if _, err := c.Lstat(filenames.Numbered(p, n)); !isNotExist(err) {

@@ -11,18 +11,18 @@ import (
 
 // orientation returns the EXIF orientation of an image, 1 to 8. It returns 1 if the EXIF data is
 // missing or malformed, which should not prevent a thumbnail.
-func orientation(f io.ReadSeeker, find findEXIF) int {
+func orientation(f io.ReaderAt, find findEXIF) int {
 	if find == nil {
 		return 1
 	}
-	r := &fieldReader{f: f}
+	r := fieldReader{f}
 	start := find(r)
 	head := r.at(start, 8) // a TIFF header: byte order, 42, offset of the first directory
 	var order binary.ByteOrder = binary.BigEndian
 	if string(head[:2]) == "II" {
 		order = binary.LittleEndian
 	}
-	if r.err != nil || order.Uint16(head[2:]) != 42 {
+	if order.Uint16(head[2:]) != 42 {
 		return 1
 	}
 	dir := start + int64(order.Uint32(head[4:]))
@@ -40,49 +40,37 @@ func orientation(f io.ReadSeeker, find findEXIF) int {
 	return 1
 }
 
-// findEXIF returns the offset of an image's EXIF data.
-type findEXIF func(r *fieldReader) int64
+// findEXIF returns the offset of an image's EXIF data, or absent.
+type findEXIF func(r fieldReader) int64
+
+// absent is an offset around which all fields are zero.
+const absent = -1 << 20
 
 // fieldReader reads small fields of a file at given offsets. After an error it returns zeros.
-type fieldReader struct {
-	f   io.ReadSeeker
-	b   [12]byte
-	err error
-}
+type fieldReader struct{ io.ReaderAt }
 
-func (r *fieldReader) at(off int64, n int) []byte {
-	if r.err == nil {
-		_, r.err = r.f.Seek(off, io.SeekStart)
+func (r fieldReader) at(off int64, n int) []byte {
+	field := make([]byte, n)
+	if read, _ := r.ReadAt(field, off); read < n {
+		clear(field)
 	}
-	if r.err == nil {
-		_, r.err = io.ReadFull(r.f, r.b[:n])
-	}
-	if r.err != nil {
-		clear(r.b[:])
-	}
-	return r.b[:n]
-}
-
-// none marks the search as failed.
-func (r *fieldReader) none() int64 {
-	r.err = io.EOF
-	return 0
+	return field
 }
 
 const exifMark = "Exif\x00\x00"
 
-func exifInJPEG(r *fieldReader) int64 {
+func exifInJPEG(r fieldReader) int64 {
 	return 10 + findSegment(r, func(s []byte) bool { return s[1] == 0xe1 && string(s[4:]) == exifMark })
 }
 
 // findSegment returns the offset of the first segment of a JPEG whose first ten bytes match.
-func findSegment(r *fieldReader, matches func(start []byte) bool) int64 {
+func findSegment(r fieldReader, matches func(start []byte) bool) int64 {
 	for off := int64(2); ; { // segments: 0xff, marker, length (including itself)
 		s := r.at(off, 10)
 		size := int64(binary.BigEndian.Uint16(s[2:]))
 		switch {
 		case s[0] != 0xff || s[1] == 0xda || size < 2: // 0xda: start of scan
-			return r.none()
+			return absent
 		case s[1] == 0xff: // padding
 			off++
 			continue
@@ -93,23 +81,26 @@ func findSegment(r *fieldReader, matches func(start []byte) bool) int64 {
 	}
 }
 
-func exifInPNG(r *fieldReader) int64 {
+func exifInPNG(r fieldReader) int64 {
 	for off := int64(8); ; { // chunks: data length, name, data, checksum
 		s := r.at(off, 8)
 		switch string(s[4:]) {
 		case "eXIf":
 			return off + 8
 		case "IEND", "\x00\x00\x00\x00":
-			return r.none()
+			return absent
 		}
 		off += 12 + int64(binary.BigEndian.Uint32(s))
 	}
 }
 
-func exifInWebP(r *fieldReader) int64 {
+func exifInWebP(r fieldReader) int64 {
 	// chunks: name, data length, data padded to an even length
-	for off := int64(12); r.err == nil; {
+	for off := int64(12); ; {
 		s := r.at(off, 8)
+		if s[0] == 0 {
+			return absent
+		}
 		size := int64(binary.LittleEndian.Uint32(s[4:]))
 		if string(s[:4]) == "EXIF" {
 			off += 8
@@ -120,10 +111,9 @@ func exifInWebP(r *fieldReader) int64 {
 		}
 		off += 8 + size + size&1
 	}
-	return 0
 }
 
-func exifInTIFF(*fieldReader) int64 { return 0 }
+func exifInTIFF(fieldReader) int64 { return 0 }
 
 // upright rotates and mirrors an image to undo an EXIF orientation.
 func upright(img image.Image, orientation int) image.Image {

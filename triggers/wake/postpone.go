@@ -1,9 +1,6 @@
 package wake
 
-import (
-	"fmt"
-	"time"
-)
+import "time"
 
 // Postponer is the part of a Host for batches that leave some events waiting. Its error
 // messages are meant for users. An error matches fs.ErrInvalid if the event is not one of the
@@ -36,15 +33,11 @@ type Postponer interface {
 // The call fails for good if e is not an event that HandleBatch has received. Handle has
 // [Context.Again] and [RetryAfter] instead.
 func (c *Context) Postpone(e Event, delay time.Duration, reason string) error {
-	if err := c.beginOutbound(0); err != nil {
-		return fmt.Errorf("postpone: %w", err)
-	}
-
-	return c.host.Postpone(e, delay, reason)
+	return c.tell("postpone", func() error { return c.host.Postpone(e, delay, reason) })
 }
 
 // Resumed reports whether an earlier call has committed for the events of this call, with
 // [Context.Postpone] or [Context.Again].
 func (c *Context) Resumed() bool {
-	return c.beginOutbound(0) == nil && c.host.Resumed()
+	return c.beginRequest() == nil && c.host.Resumed()
 }

@@ -1,7 +1,5 @@
 package wake
 
-import "fmt"
-
 // The limits of [Context.SetProblem].
 const (
 	MaxOwnProblems = 8       // at a time, for each function
@@ -32,9 +30,5 @@ type ProblemSetter interface {
 // fails or is postponed. A preview only logs it. Saying the same again writes nothing, so each call
 // may do that.
 func (c *Context) SetProblem(name, text string) error {
-	if err := c.beginOutbound(0); err != nil {
-		return fmt.Errorf("set problem: %w", err)
-	}
-
-	return c.host.SetProblem(name, text)
+	return c.tell("set problem", func() error { return c.host.SetProblem(name, text) })
 }

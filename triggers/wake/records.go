@@ -113,34 +113,29 @@ func (c *Context) EachJSON(name string, each func(record map[string]any) error) 
 //
 // JSONToCSV streams. It reads src twice if the first object lacks some of the columns.
 func (c *Context) JSONToCSV(src, dst string, columns ...string) (rows int, err error) {
-	rows, all, err := c.jsonToCSV(src, dst, columns)
+	var all []string
+	convert := func(w *Writer) error {
+		return c.text(src, func(r *bufio.Reader) (err error) {
+			rows, all, err = jsonToCSV(w, r, columns)
+			return err
+		})
+	}
+	err = c.writeBeside(dst, src, convert)
 	if len(all) > 0 && (err == nil || errors.Is(err, ErrFormat)) {
-		rows, _, err = c.jsonToCSV(src, dst, all)
+		columns = all
+		err = c.writeBeside(dst, src, convert)
 	}
 	return rows, err
 }
 
 // jsonToCSV makes one pass for JSONToCSV. If later objects have keys that the first one lacks, it
 // returns the full list of columns, and the caller must convert again.
-func (c *Context) jsonToCSV(src, dst string, columns []string) (rows int, all []string, err error) {
-	w, err := c.createBeside(dst, src)
-	if err != nil {
-		return 0, nil, err
-	}
-	err = c.text(src, func(r *bufio.Reader) (err error) {
-		rows, all, err = jsonToCSV(w, r, columns)
-		return err
-	})
-	return rows, all, cmp.Or(err, w.Close())
-}
-
 func jsonToCSV(w io.Writer, r *bufio.Reader, columns []string) (rows int, all []string, err error) {
 	buffered := bufio.NewWriter(w)
-	out := csv.NewWriter(buffered)
+	out := csv.NewWriter(buffered) // which uses that buffer as its own
 	write := func(record []string) error {
 		// package csv would write an empty line, which readers skip
 		if len(record) == 1 && record[0] == "" {
-			out.Flush()
 			_, err := buffered.WriteString("\"\"\n")
 			return err
 		}
@@ -181,10 +176,7 @@ func jsonToCSV(w io.Writer, r *bufio.Reader, columns []string) (rows int, all []
 		}
 		return write(row)
 	})
-	out.Flush()
-	if err == nil {
-		err = errors.Join(out.Error(), buffered.Flush())
-	}
+	err = cmp.Or(err, buffered.Flush())
 	if len(all) == len(columns) {
 		all = nil
 	}
@@ -302,7 +294,7 @@ func (c *Context) decode(name string, read func(source, *bufio.Reader) error) er
 			return err
 		}
 		defer f.Close()
-		err = read(f, bufio.NewReaderSize(f, bufferSize))
+		err = read(inPlace{f}, bufio.NewReaderSize(f, bufferSize))
 	}
 	if err == fs.SkipAll {
 		return nil

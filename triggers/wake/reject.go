@@ -3,7 +3,6 @@ package wake
 import (
 	"encoding/csv"
 	"errors"
-	"fmt"
 	"io/fs"
 	"strings"
 
@@ -35,11 +34,7 @@ type Rejecter interface {
 // The call fails for good if the reason is blank, if e has no file or is not an event that the
 // handler has received, or if the handler also calls [Context.Again].
 func (c *Context) Reject(e Event, reason string) error {
-	if err := c.beginOutbound(0); err != nil {
-		return fmt.Errorf("reject: %w", err)
-	}
-
-	return c.host.Reject(e, reason)
+	return c.tell("reject", func() error { return c.host.Reject(e, reason) })
 }
 
 // plainCSVErrors rewords the errors of package csv for a sender who knows spreadsheets.

@@ -165,48 +165,41 @@ func (t *table) begin(layout tabular.Layout, o TableOptions) error {
 
 // each calls f for every row.
 func (t *table) each(f func(row map[string]string) error) error {
-	for {
-		record, err := t.next()
-		if err == io.EOF {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
+	return t.eachRecord(func(record []string) error {
 		row := make(map[string]string, len(record))
 		for i, v := range record {
 			row[t.columns[i]] = v
 		}
-		if err := f(row); err != nil {
-			return err
-		}
-	}
+		return f(row)
+	})
 }
 
-// next returns the values of the next row, or io.EOF. Empty rows, comments, a footer and malformed
-// records are skipped; the latter are reported in place of io.EOF.
-func (t *table) next() ([]string, error) {
+// eachRecord calls f with the values of every row. Empty rows, comments, a footer and malformed
+// records are skipped; the latter are reported at the end.
+func (t *table) eachRecord(f func(record []string) error) error {
 	for t.width > 0 {
 		if t.badNum >= maxBad {
-			return nil, t.skipped(", and the rest of the file")
+			return t.skipped(", and the rest of the file")
 		}
 
 		row, err := t.take()
 		switch {
 		case err == io.EOF:
-			return nil, t.end()
+			return t.end()
 		case isMalformed(err):
 			t.reject(err, "")
 		case err != nil:
-			return nil, err
+			return err
 		case !tabular.Fits(row.Fields, t.width):
 			t.misfit(row)
 		default:
 			t.body.Add(row)
-			return without(row.Fields[:t.width], t.omitted), nil
+			if err := f(without(row.Fields[:t.width], t.omitted)); err != nil {
+				return err
+			}
 		}
 	}
-	return nil, io.EOF
+	return nil
 }
 
 // take returns the next record that is neither empty nor part of a footer. Only the end of the file
@@ -289,7 +282,7 @@ func (t *table) reject(err error, remedy string) {
 	}
 }
 
-// end reports what was skipped, and returns io.EOF if no record was malformed.
+// end reports what was skipped, and returns nil if no record was malformed.
 func (t *table) end() error {
 	switch len(t.comments) {
 	case 1:
@@ -301,7 +294,7 @@ func (t *table) end() error {
 	if t.bad != nil {
 		return t.skipped("")
 	}
-	return io.EOF
+	return nil
 }
 
 func (t *table) skipped(more string) error {

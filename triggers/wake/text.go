@@ -49,15 +49,13 @@ func (c *Context) CSVToJSON(src, dst string) (rows int, err error) {
 
 // TableToJSON is like [Context.CSVToJSON], for a file that is read as by [Context.EachRow].
 func (c *Context) TableToJSON(src, dst string, options TableOptions) (rows int, err error) {
-	w, err := c.createBeside(dst, src)
-	if err != nil {
-		return 0, err
-	}
-	err = c.table(src, options, false, func(t *table) (err error) {
-		rows, err = csvToJSON(w, t)
-		return err
+	err = c.writeBeside(dst, src, func(w *Writer) error {
+		return c.table(src, options, false, func(t *table) (err error) {
+			rows, err = csvToJSON(w, t)
+			return err
+		})
 	})
-	return rows, cmp.Or(err, w.Close())
+	return rows, err
 }
 
 func csvToJSON(w io.Writer, t *table) (rows int, err error) {
@@ -65,22 +63,8 @@ func csvToJSON(w io.Writer, t *table) (rows int, err error) {
 	for i, name := range t.columns {
 		keys[i] = appendJSON(nil, name)
 	}
-	out := bufio.NewWriter(w)
-	out.WriteByte('[')
-	var line []byte
-	var bad error // reports the skipped records
-	for {
-		record, err := t.next()
-		if _, ok := err.(*badRecord); ok {
-			bad = err
-		}
-		if err == io.EOF || bad != nil {
-			break
-		}
-		if err != nil {
-			return rows, err
-		}
-		line = line[:0]
+	line := []byte("[") // what is not yet written
+	err = t.eachRecord(func(record []string) error {
 		if rows > 0 {
 			line = append(line, ',')
 		}
@@ -92,20 +76,21 @@ func csvToJSON(w io.Writer, t *table) (rows int, err error) {
 			line = append(append(line, keys[i]...), ": "...)
 			line = appendJSON(line, v)
 		}
-		line = append(line, '}')
-		if _, err := out.Write(line); err != nil {
-			return rows, err
+		if _, err := w.Write(append(line, '}')); err != nil {
+			return err
 		}
+		line = line[:0]
 		rows++
-	}
-	if rows > 0 {
-		out.WriteByte('\n')
-	}
-	out.WriteString("]\n")
-	if err := out.Flush(); err != nil {
+		return nil
+	})
+	if _, hasSkipped := err.(*badRecord); err != nil && !hasSkipped {
 		return rows, err
 	}
-	return rows, bad
+	if rows > 0 {
+		line = append(line, '\n')
+	}
+	_, writeErr := w.Write(append(line, "]\n"...))
+	return rows, cmp.Or(writeErr, err)
 }
 
 func appendJSON(b []byte, s string) []byte {

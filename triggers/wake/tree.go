@@ -31,20 +31,23 @@ func (c *Context) withParents(p string, do func() error) error {
 
 // MkdirAll creates a directory and its missing parents, as Mkdir does. It returns nil if the
 // directory already exists.
-func (c *Context) MkdirAll(name string) error { return c.onPath("mkdir", name, c.mkdirAll) }
+func (c *Context) MkdirAll(name string) error {
+	return c.onPath("mkdir", name, func(p string) error { return c.mkdirAll(p, false) })
+}
 
-func (c *Context) mkdirAll(p string) error {
+// mkdirAll passes forResult to [Host.MakeDir].
+func (c *Context) mkdirAll(p string, forResult bool) error {
 	if p == "/" {
 		return nil
 	}
-	err := c.host.MakeDir(p, false)
+	err := c.host.MakeDir(p, forResult)
 	if isNotExist(err) {
 		c.ops.Add(1)
-		if err := c.mkdirAll(path.Dir(p)); err != nil {
+		if err := c.mkdirAll(path.Dir(p), forResult); err != nil {
 			return err
 		}
 		c.ops.Add(1)
-		err = c.host.MakeDir(p, false)
+		err = c.host.MakeDir(p, forResult)
 	}
 	if errors.Is(err, fs.ErrExist) {
 		c.ops.Add(1)
@@ -147,44 +150,23 @@ func (c *Context) Glob(pattern string) ([]string, error) {
 // visit can return fs.SkipDir to skip a directory, or fs.SkipAll to stop. Any other error stops the
 // walk and is returned.
 func (c *Context) Walk(root string, visit func(name string, info FileInfo) error) error {
-	info, err := c.Lstat(root)
-	if err != nil {
-		return err
-	}
-	err = c.walk(path.Clean(root), info, visit)
-	if err == fs.SkipDir || err == fs.SkipAll {
-		return nil
-	}
-	return err
-}
-
-func (c *Context) walk(name string, info FileInfo, visit func(string, FileInfo) error) error {
-	if err := visit(name, info); err != nil {
-		if err == fs.SkipDir && info.IsDir() {
-			return nil
+	return fs.WalkDir(walkFS{ioFS{c}}, path.Clean(root), func(name string, entry fs.DirEntry, err error) error {
+		if entry != nil && isNotExist(err) {
+			return nil // visit removed it
 		}
-		return err
-	}
-	if !info.IsDir() {
-		return nil
-	}
-	entries, err := c.ReadDir(name)
-	if isNotExist(err) {
-		return nil // visit removed it
-	}
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		if err := c.walk(path.Join(name, e.Name()), e, visit); err != nil {
-			if err == fs.SkipDir {
-				break
-			}
+		if err != nil {
 			return err
 		}
-	}
-	return nil
+		info, _ := entry.Info() // it never fails
+		return visit(name, info.(FileInfo))
+	})
 }
+
+// walkFS gives fs.WalkDir absolute paths, which need not be UTF-8, and follows no link at its root.
+type walkFS struct{ ioFS }
+
+func (f walkFS) Stat(name string) (fs.FileInfo, error)      { return f.c.Lstat(name) }
+func (f walkFS) ReadDir(name string) ([]fs.DirEntry, error) { return asEntries(f.c.ReadDir(name)) }
 
 // FS returns the filesystem as an fs.FS, for packages that accept one. As io/fs requires, its paths
 // have no leading slash.
@@ -220,7 +202,11 @@ func (f ioFS) Open(name string) (fs.File, error) {
 		if err != nil {
 			return nil, err
 		}
-		return &ioDir{f: f, name: name, info: info}, nil
+		entries, err := f.ReadDir(name)
+		if err != nil {
+			return nil, err
+		}
+		return &ioDir{name, info, entries}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -229,7 +215,10 @@ func (f ioFS) Open(name string) (fs.File, error) {
 }
 
 func (f ioFS) ReadDir(name string) ([]fs.DirEntry, error) {
-	infos, err := atAbsolute("readdir", name, f.c.ReadDir)
+	return asEntries(atAbsolute("readdir", name, f.c.ReadDir))
+}
+
+func asEntries(infos []FileInfo, err error) ([]fs.DirEntry, error) {
 	entries := make([]fs.DirEntry, len(infos))
 	for i, info := range infos {
 		entries[i] = info
@@ -239,11 +228,9 @@ func (f ioFS) ReadDir(name string) ([]fs.DirEntry, error) {
 
 // ioDir is an open directory of an ioFS.
 type ioDir struct {
-	f    ioFS
 	name string
 	info FileInfo
-	read bool // rest is valid
-	rest []fs.DirEntry
+	rest []fs.DirEntry // not yet read
 }
 
 var _ fs.ReadDirFile = (*ioDir)(nil)
@@ -253,13 +240,6 @@ func (d *ioDir) Close() error               { return nil }
 func (d *ioDir) Read([]byte) (int, error)   { return 0, pathErr("read", d.name, ErrIsDir) }
 
 func (d *ioDir) ReadDir(n int) ([]fs.DirEntry, error) {
-	if !d.read {
-		all, err := d.f.ReadDir(d.name)
-		if err != nil {
-			return nil, err
-		}
-		d.rest, d.read = all, true
-	}
 	if n <= 0 {
 		n = len(d.rest)
 	} else if len(d.rest) == 0 {

@@ -1,9 +1,6 @@
 package wake
 
-import (
-	"fmt"
-	"time"
-)
+import "time"
 
 // Usage is what one owner has used of one service, in one folder. Fields that do not apply to the
 // service are zero.
@@ -48,7 +45,7 @@ type Metered interface {
 // that crashes loses its last few seconds, and nothing is counted twice. Reads on mounts are not
 // counted, nor are requests without a valid key, login or link.
 func (c *Context) Usage(hour time.Time) ([]Usage, error) {
-	return c.metered(func(m Metered) ([]Usage, error) { return m.Usage(hour) })
+	return c.ask("usage", func() ([]Usage, error) { return c.host.Usage(hour) })
 }
 
 // Stored measures the files below the folder of //wake:allow usage, as du does:
@@ -58,12 +55,4 @@ func (c *Context) Usage(hour time.Time) ([]Usage, error) {
 //
 // The measurement is no part of the call's transaction, so writers cannot make the call repeat, and
 // it uses only the budget for wall time. It needs the same right as [Context.Usage].
-func (c *Context) Stored() ([]Usage, error) { return c.metered(Metered.Stored) }
-
-func (c *Context) metered(ask func(Metered) ([]Usage, error)) ([]Usage, error) {
-	if err := c.beginOutbound(0); err != nil {
-		return nil, fmt.Errorf("usage: %w", err)
-	}
-
-	return ask(c.host)
-}
+func (c *Context) Stored() ([]Usage, error) { return c.ask("usage", c.host.Stored) }

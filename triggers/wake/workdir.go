@@ -1,7 +1,6 @@
 package wake
 
 import (
-	"errors"
 	"io/fs"
 	"path"
 	"strings"
@@ -73,7 +72,7 @@ var errMovedLink = &contextError{
 func (c *Context) copyEntry(from, to string, info FileInfo) error {
 	switch {
 	case info.IsDir():
-		return c.makeResultDirs(to)
+		return c.onPath("mkdir", to, func(p string) error { return c.mkdirAll(p, true) })
 	case info.Type() == fs.ModeSymlink:
 		return errMovedLink
 	}
@@ -81,19 +80,5 @@ func (c *Context) copyEntry(from, to string, info FileInfo) error {
 	if _, err := c.Copy(from, to); err != nil {
 		return err
 	}
-	return c.Chtimes(to, info.ModTime(), info.ModTime())
-}
-
-// makeResultDirs creates a directory and its missing parents as WriteFileFrom does.
-func (c *Context) makeResultDirs(p string) error {
-	c.ops.Add(1)
-	err := c.host.MakeDir(p, true)
-	if !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := c.makeResultDirs(path.Dir(p)); err != nil {
-		return err
-	}
-	c.ops.Add(1)
-	return c.host.MakeDir(p, true)
+	return c.Chtimes(to, info.AccessTime(), info.ModTime())
 }

@@ -1,7 +1,6 @@
 package wakemail
 
 import (
-	"bufio"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -148,21 +147,15 @@ func attachmentType(media string) string {
 func writeBase64(w io.Writer, file io.Reader) error {
 	const perLine = 57
 
-	r := bufio.NewReaderSize(file, 64<<10)
 	for {
-		line, readErr := r.Peek(perLine) // io.ReadFull would hide a reader's ErrUnexpectedEOF
-		if readErr != nil && readErr != io.EOF {
-			return readErr
-		}
-
-		if _, err := io.WriteString(w, base64.StdEncoding.EncodeToString(line)+"\r\n"); err != nil {
+		block, err := io.ReadAll(io.LimitReader(file, 1024*perLine)) // io.ReadFull would hide an ErrUnexpectedEOF
+		if err != nil || len(block) == 0 {
 			return err
 		}
-		if readErr == io.EOF {
-			return nil
-		}
-		if _, err := r.Discard(perLine); err != nil {
-			return err
+		for line := range slices.Chunk(block, perLine) {
+			if _, err := io.WriteString(w, base64.StdEncoding.EncodeToString(line)+"\r\n"); err != nil {
+				return err
+			}
 		}
 	}
 }

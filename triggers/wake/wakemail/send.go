@@ -81,8 +81,7 @@ func (s Server) check() error {
 
 // replyCode returns the code of the server's reply that has caused an error, or 0.
 func replyCode(err error) int {
-	var reply *textproto.Error
-	if errors.As(err, &reply) {
+	if reply, ok := errors.AsType[*textproto.Error](err); ok {
 		return reply.Code
 	}
 	return 0

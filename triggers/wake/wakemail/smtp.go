@@ -108,13 +108,10 @@ func (s *session) hello(domain string) error {
 	}
 
 	s.mechanisms = nil
-	s.takesUTF8 = false
+	s.takesUTF8 = slices.Contains(strings.Fields(strings.ToUpper(extensions)), "SMTPUTF8")
 	for line := range strings.Lines(strings.ToUpper(extensions)) {
 		if list, ok := strings.CutPrefix(line, "AUTH "); ok {
 			s.mechanisms = strings.Fields(list)
-		}
-		if strings.TrimSpace(line) == "SMTPUTF8" {
-			s.takesUTF8 = true
 		}
 	}
 	return nil
@@ -130,8 +127,7 @@ func (s *session) logIn(c *wake.Context) error {
 	}
 
 	err = s.authenticate(password)
-	var reply *textproto.Error
-	if errors.As(err, &reply) {
+	if reply, ok := errors.AsType[*textproto.Error](err); ok {
 		return s.refusal(reply)
 	}
 	return err

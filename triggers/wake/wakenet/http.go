@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -45,10 +44,7 @@ func (t transport) remove(name string) error {
 	if name == "" {
 		return nil
 	}
-	if err := t.c.Remove(name); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return t.c.RemoveAll(name)
 }
 
 func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/wakefs/wakefs/fs/glob"
 	"github.com/wakefs/wakefs/triggers/internal/memfs"
@@ -92,9 +91,7 @@ func (w *World) inodes() map[string]uint64 {
 func isOwn(name string) bool { return withinAny(name, []string{wake.FilesDir, wake.WorkDir, "/state"}) }
 
 func withinAny(name string, folders []string) bool {
-	return slices.ContainsFunc(folders, func(folder string) bool {
-		return strings.HasPrefix(name, strings.TrimSuffix(folder, "/")+"/")
-	})
+	return slices.ContainsFunc(folders, func(folder string) bool { return glob.Within(name, path.Clean(folder)) })
 }
 
 func (h *Host) setCall(c *call) {

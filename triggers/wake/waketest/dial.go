@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -16,9 +17,7 @@ type Peer struct {
 	Address string // that the script dialed
 
 	in, out *pipe
-
-	mu  sync.Mutex // leaf
-	tls bool
+	tls     atomic.Bool
 }
 
 // Read reads what the script has written.
@@ -28,11 +27,7 @@ func (p *Peer) Read(b []byte) (int, error) { return p.in.read(b) }
 func (p *Peer) Write(b []byte) (int, error) { return p.out.write(b) }
 
 // TLS reports whether the script has called StartTLS. In a test, that encrypts nothing.
-func (p *Peer) TLS() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.tls
-}
+func (p *Peer) TLS() bool { return p.tls.Load() }
 
 // Dial implements wake.Dialer by calling Accept in a goroutine.
 func (h *Host) Dial(_ context.Context, address string) (wake.HostConn, error) {
@@ -61,9 +56,7 @@ func (c *conn) Write(b []byte) (int, error) { return c.peer.in.write(b) }
 func (c *conn) SetDeadline(time.Time) error { return nil }
 
 func (c *conn) StartTLS() error {
-	c.peer.mu.Lock()
-	defer c.peer.mu.Unlock()
-	c.peer.tls = true
+	c.peer.tls.Store(true)
 	return nil
 }
 

@@ -43,9 +43,9 @@ type Info struct {
 }
 
 // Open reads the structure of a workbook. Errors of r are wrapped; any other error of this package
-// means that the file is malformed or exceeds a limit.
+// means that the file is malformed or exceeds a limit. r gets small reads, so it should buffer.
 func Open(r io.ReaderAt, size int64) (*Book, error) {
-	archive, err := zip.NewReader(&window{r: r}, size)
+	archive, err := zip.NewReader(r, size)
 	if err != nil {
 		return nil, err
 	}
@@ -228,31 +228,4 @@ func (p *part) text() (text string, formula bool, err error) {
 		}
 	}
 	return string(all), formula, nil
-}
-
-// window reads a file in large pieces. Package zip reads 4 KiB at a time, and each read would count
-// against a function's budget of operations.
-type window struct {
-	r    io.ReaderAt
-	at   int64
-	data []byte
-}
-
-const windowSize = 256 << 10
-
-// ReadAt implements io.ReaderAt, for one goroutine.
-func (w *window) ReadAt(p []byte, off int64) (int, error) {
-	if off < 0 {
-		return 0, zip.ErrFormat
-	}
-	if off < w.at || off-w.at > int64(len(w.data)-len(p)) {
-		size := max(windowSize, len(p))
-		w.data = slices.Grow(w.data[:0], size)[:size]
-		n, err := w.r.ReadAt(w.data, off)
-		w.at, w.data = off, w.data[:n]
-		if n < len(p) {
-			return copy(p, w.data), err
-		}
-	}
-	return copy(p, w.data[off-w.at:]), nil
 }
