@@ -149,6 +149,10 @@ func TestThumbnailFormats(t *testing.T) {
 			t.Fatal(err)
 		}
 		thumbnailOf(t, name, b.String(), "rgbx")
+		if name == "bmp" {
+			copy(b.Bytes()[6:], "used")
+			thumbnailOf(t, "bmp with reserved bytes", b.String(), "rgbx")
+		}
 	}
 	thumbnailOf(t, "webp", greenWebP, "gggg")
 }

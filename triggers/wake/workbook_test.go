@@ -206,3 +206,19 @@ func TestUnusualWorkbooks(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// Package zip reads 4 KiB at a time, and each request counts against the budget.
+func TestLargeWorkbookTakesFewRequests(t *testing.T) {
+	const want = 3000
+	row := `<row><c><v>1</v></c><c t="str"><v>` + strings.Repeat("x", 1000) + `</v></c></row>`
+	w := waketest.New(t, map[string]string{"/f": workbook(t, strings.Repeat(row, want), "", "")})
+
+	rows, before := 0, w.Left().Ops
+	err := w.EachCSV("/f", func(map[string]string) error {
+		rows++
+		return nil
+	})
+	if ops := before - w.Left().Ops; err != nil || rows != want || ops > 30 {
+		t.Errorf("%d rows in %d operations: %v", rows, ops, err)
+	}
+}
