@@ -302,6 +302,16 @@ func TestDeliverCases(t *testing.T) {
 	}
 	d.wantProblem("")
 
+	// The server's own log counts the logins for one file.
+	accepted := func() int { return strings.Count(erp.shell("cat log"), "Accepted publickey") }
+	before := accepted()
+	n.write("results/single", "1")
+	n.ok("function", "wait")
+	wantTaken(t, "a single file", imports, "single=1")
+	if logins := accepted() - before; logins != deliverLogins {
+		t.Errorf("one file took %d logins, want %d", logins, deliverLogins)
+	}
+
 	// The folder looks empty from the end of the upload on.
 	erp.arm(3, 1, func() { erp.shell("mv files/import files/away") })
 	n.write("results/a", "a")
