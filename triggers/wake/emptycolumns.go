@@ -43,12 +43,14 @@ func discardLog(string, ...any) {}
 func (t *table) emptyColumns() ([]int, error) {
 	empty := t.unnamed
 	err := t.eachRecord(func(row []string) error {
-		if empty = slices.DeleteFunc(empty, func(i int) bool { return !isBlank(row[i]) }); len(empty) == 0 {
+		empty = slices.DeleteFunc(empty, func(i int) bool { return !isBlank(row[i]) })
+		if len(empty) == 0 {
 			return fs.SkipAll
 		}
 		return nil
 	})
-	if err == fs.SkipAll || errors.As(err, new(*badRecord)) { // the second reading ends at the same place
+	// After a format error, the second reading ends at the same place.
+	if err == fs.SkipAll || errors.As(err, new(*badRecord)) {
 		err = nil
 	}
 	return empty, err

@@ -71,7 +71,8 @@ func (c *Context) createFromAny(name string, from ...string) (*Writer, error) {
 // writeBeside creates a result for a helper that reads src while it writes dst. It refuses to empty
 // src.
 func (c *Context) writeBeside(dst, src string, write func(*Writer) error) error {
-	if old, err := c.Lstat(dst); err == nil { // CreateFrom reports any error but that of a missing file
+	// CreateFrom reports any error but that of a missing file.
+	if old, err := c.Lstat(dst); err == nil {
 		source, err := c.Stat(src)
 		if err != nil {
 			return err

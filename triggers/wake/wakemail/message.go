@@ -148,7 +148,8 @@ func writeBase64(w io.Writer, file io.Reader) error {
 	const perLine = 57
 
 	for {
-		block, err := io.ReadAll(io.LimitReader(file, 1024*perLine)) // io.ReadFull would hide an ErrUnexpectedEOF
+		// io.ReadFull would hide a reader's ErrUnexpectedEOF.
+		block, err := io.ReadAll(io.LimitReader(file, 1024*perLine))
 		if err != nil || len(block) == 0 {
 			return err
 		}
