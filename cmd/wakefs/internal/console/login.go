@@ -15,6 +15,24 @@ import (
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 )
 
+var errUnencrypted = refusal{http.StatusForbidden, errors.New("this connection is not encrypted, so the network could " +
+	"read your login; ask the administrator to start the node with --web-cert, or behind a proxy with TLS. " +
+	"On a network that is trusted, --web-url http://HOST:PORT allows logins without TLS")}
+
+// confidential keeps a form for a login, and the login itself, off an unencrypted network, unless
+// the administrator has chosen the console's URL. The browser's own name for the node decides, since
+// a forwarded port or a container hides where the browser is.
+func confidential(handle func(*request) (reply, error)) func(*request) (reply, error) {
+	return func(r *request) (reply, error) {
+		host := (&url.URL{Host: r.Host}).Hostname()
+		addr, _ := netip.ParseAddr(host) // a name is not on loopback
+		if !r.overTLS() && !r.s.proxy.Public && !addr.IsLoopback() && host != "localhost" {
+			return nil, errUnencrypted
+		}
+		return handle(r)
+	}
+}
+
 // logIn begins a session for a key or, if that is nil, for an administrator.
 func (r *request) logIn(key *accesskey.Key) {
 	id := ""

@@ -26,6 +26,12 @@ func logins(w *world) {
 	(&visitor{w: w}).post(path, query).want(t, 403, "This link has been used")
 
 	k := w.addKey(admin.S3Key{Name: "guessed", AllBuckets: true})
+	remote, login := &visitor{w: w}, url.Values{"key": {k.ID}, "secret": {k.Secret}}.Encode()
+	remote.send("GET", "/login", nil, "Host", "box:7480").want(t, 403, "not encrypted")
+	remote.send("POST", "/login", strings.NewReader(login), "Host", "box:7480").want(t, 403, "not encrypted")
+	remote.send("GET", "/login", nil, "Host", "box:7480", "X-Forwarded-Proto", "https").want(t, 200, "Password")
+	remote.send("GET", "/login", nil, "Host", "localhost:8080").want(t, 200, "Password")
+
 	for next, want := range map[string]string{
 		"/files/a%20b?from=c": "/files/a%20b?from=c", "//example.com/": "/", `/\example.com`: "/%5Cexample.com", "javascript:x": "/",
 		"/%2fexample.com": "/",

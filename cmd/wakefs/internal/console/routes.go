@@ -28,12 +28,12 @@ var routes = slices.Concat(siteRoutes, fileRoutes, linkRoutes, functionRoutes)
 
 var siteRoutes = []route{
 	{"GET /static/{name}", anybody, static},
-	{"GET /login", anybody, loginPage},
-	{"GET /login/link", anybody, linkPage},
-	{"POST /login/link", anybody, loginWithLink},
-	{"POST /login", anybody, loginWithSecret},
-	{"GET /invitation", anybody, invitationPage},
-	{"POST /invitation", anybody, acceptInvitation},
+	{"GET /login", anybody, confidential(loginPage)},
+	{"GET /login/link", anybody, confidential(linkPage)},
+	{"POST /login/link", anybody, confidential(loginWithLink)},
+	{"POST /login", anybody, confidential(loginWithSecret)},
+	{"GET /invitation", anybody, confidential(invitationPage)},
+	{"POST /invitation", anybody, confidential(acceptInvitation)},
 	{"GET /public/{path...}", anybody, sharedFile},
 	{"POST /logout", reader, logout},
 	{"GET /pulse", reader, pulse},

@@ -159,6 +159,7 @@ func (v *visitor) send(method, target string, body io.Reader, headers ...string)
 	for i := 0; i < len(headers); i += 2 {
 		req.Header.Set(headers[i], headers[i+1])
 	}
+	req.Host = req.Header.Get("Host")
 	resp, err := http.DefaultTransport.RoundTrip(req)
 	check(t, err)
 	defer resp.Body.Close()

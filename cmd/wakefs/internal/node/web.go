@@ -68,8 +68,8 @@ func (n *Node) listenWeb(context.Context) error {
 	if cfg.Listen == "" {
 		return nil
 	}
-	if cfg.Cert == "" && !wire.IsLoopback(cfg.Listen) {
-		n.log.Warn("the console is served without TLS, so the network can read its logins; see --web-cert", "addr", cfg.Listen)
+	if cfg.Cert == "" && cfg.URL == "" && !wire.IsLoopback(cfg.Listen) {
+		n.log.Warn("the console has no TLS, so it refuses logins from other machines; pass --web-cert or --web-url", "addr", cfg.Listen)
 	}
 	n.web.url = strings.TrimSuffix(cfg.URL, "/")
 	return n.listenHTTP(&n.web.httpServer, "web", cfg.Listen, "", cfg.Cert, cfg.CertKey)
