@@ -127,7 +127,7 @@ func (b *bench) snapshots(ctx context.Context) (err error) {
 		return err
 	}
 	// Only the named snapshot is to hold the files.
-	if err := errors.Join(program(ctx, n.binary, "--data", n.data, "history", "off"), b.timeSnapshots(n, "no")); err != nil {
+	if err := errors.Join(program(ctx, n.binary, "--data", n.data, "history", "off", "--yes"), b.timeSnapshots(n, "no")); err != nil {
 		return err
 	}
 	tree, err := b.growthTree()

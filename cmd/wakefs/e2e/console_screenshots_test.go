@@ -119,7 +119,7 @@ func TestScreenshots(t *testing.T) {
 	b.click("#nodes a", "")
 	b.shoot("busy-node")
 
-	n.ok("function", "remove", "checked")
+	n.ok("function", "remove", "checked", "--yes")
 	b.look("light", 1200, 1.5)
 	b.open("/flow")
 	work(12, 13)

@@ -28,8 +28,8 @@ func TestFetchingGuide(t *testing.T) {
 	var section string
 	followGuide(t, "FETCHING.md", n.dir, shell, func(b docBlock) {
 		if b.section == "A partner" && section != b.section { // so that the functions come to rest
-			n.ok("function", "remove", "fetch")
-			n.ok("function", "remove", "instrument")
+			n.ok("function", "remove", "fetch", "--yes")
+			n.ok("function", "remove", "instrument", "--yes")
 		}
 		section = b.section
 	})

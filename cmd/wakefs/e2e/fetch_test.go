@@ -441,7 +441,7 @@ func TestOtherKindsOfServers(t *testing.T) {
 	n.addSecret("froms3", "a wrong secret key")
 	n.ok("function", "run", "froms3")
 	transfer{n, "froms3"}.wantProblem("has refused the login")
-	n.ok("function", "remove", "froms3")
+	n.ok("function", "remove", "froms3", "--yes")
 
 	nas.write("data/mounted", "m")
 	nas.write("data/line\nbreak", "x")

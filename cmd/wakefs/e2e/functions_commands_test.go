@@ -394,7 +394,7 @@ func TestTriggerRemove(t *testing.T) {
 	for i := range many {
 		n.write(fmt.Sprintf("inbox/%d.txt", i), "y")
 	}
-	n.ok("function", "remove", "upper")
+	n.ok("function", "remove", "upper", "--yes")
 	if _, ok := n.triggers()["upper"]; ok {
 		t.Error("it is still registered")
 	}

@@ -153,7 +153,7 @@ func TestFileIsFollowedThroughAllStages(t *testing.T) {
 
 func TestOpenStagesNeedNoHistory(t *testing.T) {
 	n := startNode(t)
-	n.ok("history", "off")
+	n.ok("history", "off", "--yes")
 	n.deployPipeline(`if text == "early" { return wake.RetryAfter(3600e9, nil) }; return nil`)
 
 	n.write("in/d1", "1 bad")

@@ -121,7 +121,7 @@ func TestImageJourney(t *testing.T) {
 	n.write("in/e.txt", "e")
 	n.expect("out/e.out", "e one\n")
 
-	n.ok("function", "remove", "mark")
+	n.ok("function", "remove", "mark", "--yes")
 	n.eventually("the node deletes the image", func() error {
 		if left, _ := filepath.Glob(n.data + "/images/*-*"); left != nil {
 			return fmt.Errorf("%q", left)

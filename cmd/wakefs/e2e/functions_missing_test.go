@@ -45,7 +45,11 @@ func TestMissingScript(t *testing.T) {
 		}
 		return nil
 	})
-	n.exits(exitOK, "remove f", "dropped 1 waiting event")
+	n.exits(exitUsage, "remove f", "drops 1 waiting event", "--yes")
+	if backlog := n.detail("f").Backlog; backlog != 1 {
+		t.Errorf("%d events wait after the refusal", backlog)
+	}
+	n.exits(exitOK, "remove f --yes")
 	n.expect("saved/f.go", greeter("v1"))
 
 	apply := "apply " + dir + " --label shop --prune --yes"

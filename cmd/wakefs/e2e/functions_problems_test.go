@@ -56,7 +56,7 @@ func TestFunctionRejectsAndAsksForAPerson(t *testing.T) {
 
 	n.write("in/bad", "y")
 	wantStatus(true)
-	n.ok("function", "remove", "says")
+	n.ok("function", "remove", "says", "--yes")
 	n.deploy("says", sayingScript)
 	wantStatus(false)
 }

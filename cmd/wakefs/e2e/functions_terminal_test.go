@@ -211,7 +211,7 @@ func TestNothingIsLostUnnoticed(t *testing.T) {
 			return nil
 		})
 		n.prints("cat "+name+"/a", "the original\n")
-		n.ok("function", "remove", name)
+		n.ok("function", "remove", name, "--yes")
 	}
 }
 

@@ -164,7 +164,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		}
 		return nil
 	})
-	n.ok("function", "remove", "picky")
+	n.ok("function", "remove", "picky", "--yes")
 	if out := n.ok("function", "dead"); !strings.Contains(out, "`wakefs function drop picky` discards") ||
 		strings.Contains(out, "function retry") {
 		t.Errorf("dead letters of a removed function: %s", out)

@@ -115,7 +115,8 @@ func TestSnapshots(t *testing.T) {
 	n.prints("diff -r --no-dereference .past/before/p ../want", "")
 	n.ok("fsck")
 	n.ok("snapshot", "remove", "before")
-	n.ok("history", "off") // the trash has the files too
+	n.says(exitUsage, []string{"history", "off"}, "deletes the trash for good", "--yes")
+	n.ok("history", "off", "--yes") // the trash has the files too
 	n.eventually("the data is freed", func() error {
 		if st := n.status(); st.Stripes != st.Dead {
 			return fmt.Errorf("%d of %d stripes are dead", st.Dead, st.Stripes)
@@ -198,7 +199,7 @@ func TestTrash(t *testing.T) {
 	}
 	n.ok("fsck")
 	n.ok("snapshot", "add", "mine")
-	n.ok("history", "off")
+	n.ok("history", "off", "--yes")
 	n.eventually("only the named snapshot is left", func() error {
 		if h := n.history(); h.State != "off" || h.Named != 1 || h.Automatic != 0 || h.UndoRecords != 0 {
 			return fmt.Errorf("%+v", h)

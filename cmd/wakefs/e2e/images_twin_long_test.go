@@ -288,7 +288,7 @@ func (s *wakefsSide) run(t *testing.T, c twinCase) map[string]twinFile {
 		t.Errorf("wakefs %q\nended with: %v\n%s", args, err, s.do(t, nil, s.wakefs("function", "log", name)...))
 	}
 
-	s.do(t, nil, s.wakefs("function", "remove", name)...)
+	s.do(t, nil, s.wakefs("function", "remove", name, "--yes")...)
 	return s.read(t, "mnt"+c.folder)
 }
 

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"strings"
+
+	"github.com/spf13/cobra"
 )
 
 // askYes asks a question on the terminal, and returns an error unless the reply is yes.
@@ -20,4 +22,16 @@ func askYes(prompt io.Writer, question string) error {
 		return errors.New("nothing was changed")
 	}
 	return nil
+}
+
+// confirm returns nil if the user has passed --yes, or answers a question with yes. A script must
+// pass the flag.
+func confirm(cmd *cobra.Command, yes bool, question string) error {
+	switch {
+	case yes:
+		return nil
+	case !isTerminal(os.Stdin):
+		return usagef("nothing was changed; if that is intended, add --yes")
+	}
+	return askYes(cmd.ErrOrStderr(), question)
 }

@@ -487,7 +487,8 @@ func newTriggerSwitch(use, what string, disabled bool) *cobra.Command {
 }
 
 func newTriggerRemove() *cobra.Command {
-	return &cobra.Command{
+	var yes bool
+	cmd := &cobra.Command{
 		Use:   "remove NAME",
 		Short: "Remove a function: its script, its versions, its waiting events",
 		Args:  args(cobra.ExactArgs(1)),
@@ -496,16 +497,21 @@ func newTriggerRemove() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if _, err := call(cmd.Context(), admin.RemoveFunction, admin.FunctionRequest{Trigger: a[0]}); err != nil {
-				return err
-			}
-
 			for _, f := range before {
-				if f.Name == a[0] && f.Backlog > 0 {
-					fmt.Fprintf(cmd.ErrOrStderr(), "dropped %s\n", plural(int(f.Backlog), "waiting event", "waiting events"))
+				if f.Name != a[0] || f.Backlog+f.Dead == 0 {
+					continue
+				}
+				fmt.Fprintf(cmd.ErrOrStderr(), "This drops %s and %s, whose files get no call.\n",
+					plural(int(f.Backlog), "waiting event", "waiting events"), plural(int(f.Dead), "dead letter", "dead letters"))
+				if err := confirm(cmd, yes, "Go on?"); err != nil {
+					return err
 				}
 			}
-			return nil
+
+			_, err = call(cmd.Context(), admin.RemoveFunction, admin.FunctionRequest{Trigger: a[0]})
+			return err
 		},
 	}
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask if events would be dropped")
+	return cmd
 }

@@ -65,12 +65,33 @@ Without a command, this shows how far back history reaches, and what it costs.`,
 	on.Flags().DurationVar(&minAge, "min-age", 0,
 		"a younger file skips the trash if the process that created it removes it (default: unchanged, at first 10s)")
 	cmd.PersistentFlags().BoolVar(&asJSON, "json", false, "print JSON")
-	cmd.AddCommand(on, &cobra.Command{
+
+	var yes bool
+	off := &cobra.Command{
 		Use: "off", Short: "Delete all automatic history and keep no more; named snapshots stay",
 		Args: args(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error { return set(cmd, admin.HistoryRequest{}) },
-	}, newHistoryKeep(get), newForget(&asJSON), newErase(&asJSON))
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := confirmHistoryOff(cmd, yes); err != nil {
+				return err
+			}
+			return set(cmd, admin.HistoryRequest{})
+		},
+	}
+	off.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	cmd.AddCommand(on, off, newHistoryKeep(get), newForget(&asJSON), newErase(&asJSON))
 	return cmd
+}
+
+// confirmHistoryOff says what the end of history deletes, and fails unless the user accepts that.
+func confirmHistoryOff(cmd *cobra.Command, yes bool) error {
+	h, err := call(cmd.Context(), admin.ShowHistory, admin.None{})
+	if err != nil || (h.UndoRecords == 0 && h.Automatic == 0) {
+		return err
+	}
+
+	fmt.Fprintf(cmd.ErrOrStderr(), "This deletes the trash for good, with %s and %s.\n",
+		plural(int(h.UndoRecords), "undo record", "undo records"), plural(h.Automatic, "automatic snapshot", "automatic snapshots"))
+	return confirm(cmd, yes, "Go on?")
 }
 
 // historyLine describes the state of history in one line, with a warning if space has been short.

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -77,13 +76,7 @@ func confirmRetention(cmd *cobra.Command, q admin.RetentionRequest, yes bool) er
 			plural(lost.Snapshots, "automatic snapshot", "automatic snapshots"), ageText(q.Snapshots))
 	}
 
-	switch {
-	case yes:
-		return nil
-	case !isTerminal(os.Stdin):
-		return usagef("nothing was changed; if that is intended, add --yes")
-	}
-	return askYes(out, "Go on?")
+	return confirm(cmd, yes, "Go on?")
 }
 
 // ageText formats an age as admin.ParseAge reads it.
