@@ -6,6 +6,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/run/host"
+	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 const appendsLeftOut = "what this call has appended is left out, since an earlier call has handled this content"
@@ -50,7 +51,7 @@ func (a *attempt) remakes() bool {
 func (a *attempt) handledEvents(ctx context.Context, addsUp bool) (ids []fs.InvocationID, reason string, err error) {
 	for i := range a.call {
 		inv := &a.call[i]
-		if e := &inv.Event; e.Type != fs.EventArrive || e.Pass != 0 || e.Step != 0 {
+		if e := &inv.Event; e.Type != fs.EventArrive || e.Step != 0 || (e.Pass != 0 && !addsUp) {
 			continue
 		}
 
@@ -83,14 +84,18 @@ func (a *attempt) judgeOverlap(ctx context.Context) CallEnd {
 		}
 		defer second.cleanUp(ctx)
 
-		switch end := second.run(ctx); {
-		case end.Kind == EndDone:
+		end := second.run(ctx)
+		if second.facts.wasStopped() || second.facts.lostMetadata {
+			return end
+		}
+		// A function may fail because nothing is new, as a command does that writes no result.
+		hasDeclined := second.facts.outcome.Result == worker.Failed && second.host.HasReadTableOf(h)
+		if end.Kind == EndDone || hasDeclined {
 			addsAgain, remakes, err := h.Compare(second.host)
-			if f.lostErr, a.resumes = err, !remakes; err != nil || !addsAgain {
+			f.lostErr, a.resumes = err, !remakes
+			if err != nil || !addsAgain {
 				return classify(f)
 			}
-		case second.facts.wasStopped(), second.facts.lostMetadata:
-			return end
 		}
 	}
 

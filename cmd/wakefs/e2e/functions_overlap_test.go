@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -106,6 +107,34 @@ func TestFolderWithALateFileIsNotBookedAgain(t *testing.T) {
 	n.exits(exitAttention, "files afterjoin --check", "has grown since")
 }
 
+func TestRunOfAFolderWithALateFileBooksNothingTwice(t *testing.T) {
+	n := startNode(t)
+	n.script("mkdir -p mnt/in/day")
+	n.inFolder(`echo 'cat "$1"/*.csv >>"$2"' >book.sh
+		wakefs function new book --in /in --out /out --flat --match done --needs . -- bash book.sh {dir} {out}/ledger
+		wakefs function install ./book --allow --yes`)
+	n.eachThenWait("printf a >in/day/a.csv; touch in/day/done")
+	n.ok("function", "run", "book", "--over", "/in/day/done") // nothing is new, so that was asked for
+	n.ok("function", "wait")
+	n.expect("out/ledger", "aa")
+
+	n.write("in/day/b.csv", "b")
+	n.eventually("the late file is noticed", func() error {
+		if said, _, _ := n.run("function", "files", "book"); !strings.Contains(said, "run book --missing") {
+			return errors.New(said)
+		}
+		return nil
+	})
+	n.ok("function", "run", "book", "--missing")
+	n.awaitFunctions(true)
+	n.exits(exitAttention, "files book --check", `"/in/day" has grown since`)
+	n.expect("out/ledger", "aa")
+
+	n.ok("function", "retry", "book")
+	n.ok("function", "wait")
+	n.expect("out/ledger", "aaab")
+}
+
 func TestProgramLoadsTheRowsOfAGrownFileOnce(t *testing.T) {
 	const load = `import sqlite3, sys
 db = sqlite3.connect(sys.argv[1])
@@ -117,8 +146,8 @@ db.commit()
 	n.script("mkdir -p mnt/in mnt/db")
 	n.inFolder(`cat >load.py <<'END'
 ` + load + `END
-		wakefs function new plain --in /in --out /db -- python3 load.py /db/plain.db {file} ''
-		wakefs function new keyed --in /in --out /db -- python3 load.py /db/keyed.db {file} ', unique (id)'
+		wakefs function new plain --in /in --out /db -- python3 load.py '{out}/plain.db' {file} ''
+		wakefs function new keyed --in /in --out /db -- python3 load.py '{out}/keyed.db' {file} ', unique (id)'
 		for f in plain keyed; do wakefs function install ./$f --allow --yes; done`)
 
 	n.eachThenWait("seq 1 3 >in/a.csv")

@@ -198,7 +198,9 @@ func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID, addsUp bool) 
 		return rep, wrapErr("repetition", trigger, err)
 	}
 	var inv fs.Invocation
-	if _, err := load(r, key1(nil, tagInvocation, id), inv.Decode); err != nil || !mayBeRepetition(&inv) {
+	_, err = load(r, key1(nil, tagInvocation, id), inv.Decode)
+	isOfPass := addsUp && inv.Event.Pass != 0 && inv.Event.Step == 0 // it can have an Overlap
+	if err != nil || !(mayBeRepetition(&inv) || isOfPass) {
 		return rep, wrapErr("repetition", trigger, err)
 	}
 
@@ -224,7 +226,9 @@ func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID, addsUp bool) 
 		list.markAddsUp(s.id)
 	}
 	w := subscriberOf(&tr)
-	rep, err = w.repetition(r, &s, &inv, n, list)
+	if !isOfPass {
+		rep, err = w.repetition(r, &s, &inv, n, list)
+	}
 	rep.Remakes = rep.Call != 0 && s.mayRemake(&w)
 	if addsUp && rep.Call == 0 && err == nil {
 		rep.Overlap, err = w.overlap(r, s.id, &inv, n, list)

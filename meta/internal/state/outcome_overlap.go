@@ -37,38 +37,57 @@ func (l outcomes) userOfPart(id ledgerID, n *inode) fs.InvocationID {
 }
 
 // oldParts returns those files in the folder of a unit whose bytes a call has had. The results that
-// the function has left there do not count.
-func (w *subscriber) oldParts(r kv.Reader, id ledgerID, parts []part) (old fs.Overlap, err error) {
+// the function has left there do not count. hasNew says that the folder also has other bytes.
+func (w *subscriber) oldParts(r kv.Reader, id ledgerID, parts []part) (old fs.Overlap, hasNew bool, err error) {
 	for _, p := range parts {
 		list, err := getOutcomes(r, p.ino)
 		if err != nil {
-			return nil, err
-		}
-		if p.isMate || len(list) == 0 {
-			continue
+			return nil, false, err
 		}
 		n, err := getInode(r, p.ino)
 		if err != nil {
-			return nil, dangling(err, p.ino)
+			return nil, false, dangling(err, p.ino)
+		}
+		if p.isMate || n.Size == 0 || n.Origin.Trigger == w.name {
+			continue
 		}
 
 		call := list.userOfPart(id, n)
 		if call != 0 {
 			if call, err = unlessUndone(r, call); err != nil {
-				return nil, err
+				return nil, false, err
 			}
 		}
-		if (call != 0 || list.hasBeginningOf(id, n, 0)) && n.Origin.Trigger != w.name {
+		if call != 0 || list.hasBeginningOf(id, n, 0) {
 			old = append(old, p.ino)
 		}
+		hasNew = hasNew || call == 0 || !list.hasRecordOf(id.parts(), n)
 	}
-	return old, nil
+	return old, hasNew, nil
 }
 
-// mayOverlap reports whether an arrival is an ordinary delivery. A person may ask for old bytes, and
-// a function that follows names gets them at each rename.
+// oldBytes returns the files of an arrival whose bytes, or their beginning, a call has had. The
+// record of the head n, which may be nil, must have the marks in required. A person who runs a
+// unit in which nothing is new has asked for its old bytes.
+func (w *subscriber) oldBytes(r kv.Reader, id ledgerID, e *fs.Event, n *inode, list outcomes, parts []part, required marks) (fs.Overlap, error) {
+	old, hasNew, err := w.oldParts(r, id, parts)
+	if n != nil && list.hasBeginningOf(id, n, required) {
+		return append(old, n.Ino), err
+	}
+	if e.Pass != 0 && !hasNew {
+		return nil, err
+	}
+	return old, err
+}
+
+// mayOverlap reports whether an arrival is a delivery. A function gets old bytes anyway if it follows
+// names, or if a schedule passes over its files.
 func (w *subscriber) mayOverlap(inv *fs.Invocation) bool {
-	return inv.Announced.Content != 0 && inv.Event.Pass == 0 && !isSelfCaused(inv) && !w.followsNames(inv.Event.Path)
+	isDelivery := inv.Announced.Content != 0
+	if inv.Event.Pass != 0 {
+		isDelivery = !w.hasRuleWith(fs.EventEvery)
+	}
+	return isDelivery && !isSelfCaused(inv) && !w.followsNames(inv.Event.Path)
 }
 
 // overlap implements fs.Repetition.Overlap for the head n, which has the outcomes in list.
@@ -77,27 +96,22 @@ func (w *subscriber) overlap(r kv.Reader, id ledgerID, inv *fs.Invocation, n *in
 	if !w.mayOverlap(inv) || !(n.IsDir() || w.matches(fs.EventReady, p)) {
 		return nil, nil
 	}
-	if slices.ContainsFunc(inv.Descent, overlaps) {
+	if inv.Event.Pass == 0 && slices.ContainsFunc(inv.Descent, overlaps) {
 		return new(fs.Overlap), nil
 	}
 
-	var old fs.Overlap
+	var parts []part
+	var err error
 	if w.isUnit(n, p) {
-		parts, _, err := w.findParts(r, p, n.IsDir())
-		if err == nil {
-			old, err = w.oldParts(r, id, parts)
-		}
-		if err != nil {
+		if parts, _, err = w.findParts(r, p, n.IsDir()); err != nil {
 			return nil, err
 		}
 	}
-	if list.hasBeginningOf(id, n, markAddsUp) {
-		old = append(old, n.Ino)
-	}
+	old, err := w.oldBytes(r, id, &inv.Event, n, list, parts, markAddsUp)
 	if len(old) == 0 {
-		return nil, nil
+		return nil, err
 	}
-	return &old, nil
+	return &old, err
 }
 
 func overlaps(a fs.Ancestor) bool { return a.Overlaps }
@@ -111,17 +125,15 @@ func (t *txn) noteOverlap(inv *fs.Invocation) error {
 		return err
 	}
 
-	old, err := w.oldParts(t.v, s.id, t.call.parts[inv.ID])
+	n, err := t.queue.fileOf(&inv.Event)
 	if err != nil {
 		return err
 	}
 	list, err := getOutcomes(t.v, inv.Event.Ino)
-	if len(list) > 0 && err == nil {
-		var n *inode
-		if n, err = t.queue.fileOf(&inv.Event); n != nil && list.hasBeginningOf(s.id, n, 0) {
-			old = append(old, n.Ino)
-		}
+	if err != nil {
+		return err
 	}
+	old, err := w.oldBytes(t.v, s.id, &inv.Event, n, list, t.call.parts[inv.ID], 0)
 
 	isOldContent := func(p fs.Pre) bool { return p.Kind == fs.PreData && slices.Contains(old, p.Ino) }
 	if len(old) > 0 && slices.ContainsFunc(t.tx.Pre, isOldContent) {

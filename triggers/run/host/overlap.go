@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"io"
+	"path"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
@@ -93,8 +94,15 @@ func (h *Host) Continue(tx *fs.Tx) error {
 	return err
 }
 
-// Compare looks at a second run of the call that has succeeded. addsAgain says that it has changed
-// a table. remakes says that it has written another result again, with the same content.
+// HasReadTableOf reports whether a second run has read a file to which the first has added.
+func (h *Host) HasReadTableOf(first *Host) bool {
+	return slices.ContainsFunc(first.outputs.list, func(out *output) bool {
+		return first.weightOf(out) != noTable && h.inputs.paths[out.name()]
+	})
+}
+
+// Compare looks at a second run of the call. addsAgain says that it has changed a table. remakes
+// says that it has written another result again, with the same content.
 func (h *Host) Compare(second *Host) (addsAgain, remakes bool, err error) {
 	least := h.weightOf(h.table())
 	for _, out := range second.outputs.list {
@@ -153,12 +161,15 @@ func hasSameContent(first, second *Host, name string) (bool, error) {
 
 // RefuseOverlap returns the *UnsafeError for a call that may add the old bytes of a file again.
 func (h *Host) RefuseOverlap(file string) error {
-	table := h.table()
-	advice := "If the sender writes in several parts, give the function a settle time"
-	if h.hasReadEarlier(table) || !h.function.FromCommand {
-		advice += ". If the later rows replace the earlier ones, " +
-			h.function.Advise("add //wake:overwrite "+script.QuotePath(table.name()), "--overwrite")
+	if slices.Contains(h.function.Needs, ".") {
+		file = path.Dir(file)
 	}
-	return h.unsafe("%q has grown since an earlier call added it to %q, and this call would add the earlier part again. "+
-		"To add all of it, retry the event. %s", file, table.name(), advice)
+	table, optOut := h.table(), ""
+	if h.hasReadEarlier(table) || !h.function.FromCommand {
+		optOut = " If a row that comes twice does no harm, " +
+			h.function.Advise("add //wake:overwrite "+script.QuotePath(table.name()), "--overwrite") + "."
+	}
+	return h.unsafe("%q has grown since an earlier call added it to %q, and this call may add the earlier part twice. "+
+		"Let the function keep a position or a key for each row, or give it a settle time.%s A retry adds everything, "+
+		"also the earlier part", file, table.name(), optOut)
 }
