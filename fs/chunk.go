@@ -53,7 +53,22 @@ type ServerInfo struct {
 	Domain   string // failure domains from large to small: "zone/rack/host/disk"
 	Lost     bool   // permanently lost: its shards must be rebuilt elsewhere
 	Draining bool   // gets no new stripes
+	// Class is empty until a release after 0.10.0 has opened the disk. A PutServer without a class
+	// keeps the recorded one.
+	Class DiskClass
 }
+
+// DiskClass says which data a disk gets in a cluster that has both classes.
+type DiskClass string
+
+// The classes of disks.
+const (
+	FastDisk DiskClass = "fast" // an SSD, for new data
+	BulkDisk DiskClass = "bulk" // a hard disk, for old data
+)
+
+// Valid reports whether c is one of the classes.
+func (c DiskClass) Valid() bool { return c == FastDisk || c == BulkDisk }
 
 // Node returns the ID of the server's node: the failure domain just above the disk.
 func (s *ServerInfo) Node() string {

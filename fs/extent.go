@@ -192,7 +192,11 @@ func (s *ServerInfo) Append(b []byte) []byte {
 		b = AppendBytes(b, s.Addr)
 		b = AppendBytes(b, s.Domain)
 		b = AppendBool(b, s.Lost)
-		return AppendBool(b, s.Draining)
+		b = AppendBool(b, s.Draining)
+		if s.Class == "" {
+			return b
+		}
+		return AppendBytes(b, string(s.Class))
 	})
 }
 
@@ -201,6 +205,7 @@ func (s *ServerInfo) Decode(d *Decoder) {
 	r := d.Record()
 	*s = ServerInfo{
 		ID: ServerID(r.Uint32()), UUID: r.String(), Addr: r.String(), Domain: r.String(), Lost: r.Bool(), Draining: r.Bool(),
+		Class: DiskClass(r.String()),
 	}
 	d.join(&r)
 }

@@ -48,16 +48,17 @@ const (
 
 // The calls about nodes and disks.
 const (
-	ListNodes   Method[None, []Node]                 = "node.list"
-	DrainNode   Method[NodeRequest, Node]            = "node.drain"
-	SetFar      Method[NodeRequest, Node]            = "node.far"
-	RemoveNode  Method[NodeRequest, None]            = "node.remove"
-	ListDisks   Method[None, []ClusterDisk]          = "disk.list"
-	ShowDisk    Method[DiskRequest, ClusterDisk]     = "disk.show"
-	AddDisk     Method[DiskRequest, ClusterDisk]     = "disk.add"
-	RemoveDisk  Method[DiskRequest, ClusterDisk]     = "disk.remove"
-	EraseDisk   Method[DiskRequest, ClusterDisk]     = "disk.erase"
-	ReplaceDisk Method[DiskRequest, DiskReplacement] = "disk.replace"
+	ListNodes    Method[None, []Node]                 = "node.list"
+	DrainNode    Method[NodeRequest, Node]            = "node.drain"
+	SetFar       Method[NodeRequest, Node]            = "node.far"
+	RemoveNode   Method[NodeRequest, None]            = "node.remove"
+	ListDisks    Method[None, []ClusterDisk]          = "disk.list"
+	ShowDisk     Method[DiskRequest, ClusterDisk]     = "disk.show"
+	AddDisk      Method[DiskRequest, ClusterDisk]     = "disk.add"
+	RemoveDisk   Method[DiskRequest, ClusterDisk]     = "disk.remove"
+	EraseDisk    Method[DiskRequest, ClusterDisk]     = "disk.erase"
+	ReplaceDisk  Method[DiskRequest, DiskReplacement] = "disk.replace"
+	SetDiskClass Method[DiskRequest, ClusterDisk]     = "disk.class"
 )
 
 // The calls about access.

@@ -8,7 +8,7 @@ const (
 
 type (
 	// ClusterDisk is an element of the response to "disk.list", and the response to "disk.show",
-	// "disk.add", "disk.remove" and "disk.erase".
+	// "disk.add", "disk.class", "disk.remove" and "disk.erase".
 	ClusterDisk struct {
 		ID     uint32 `json:"id"`
 		NodeID string `json:"node_id"`
@@ -25,10 +25,12 @@ type (
 		LeftBytes   uint64 `json:"left_bytes"` // of their data
 
 		Slow bool `json:"slow,omitempty"` // much slower than its peers
+		// Class is "fast" or "bulk". It is empty while the disk's node or the leader runs 0.10.0.
+		Class string `json:"class,omitempty"`
 	}
-	// DiskRequest is the request of "disk.show", "disk.add", "disk.erase", "disk.remove" and
-	// "disk.replace". The last two return at once, and the node finishes by itself: "disk.show" then
-	// reports DiskRemoved.
+	// DiskRequest is the request of "disk.show", "disk.add", "disk.class", "disk.erase",
+	// "disk.remove" and "disk.replace". The last two return at once, and the node finishes by itself:
+	// "disk.show" then reports DiskRemoved.
 	DiskRequest struct {
 		// Disk is the ID of any disk, or the absolute path of one on the node that is asked.
 		Disk string `json:"disk,omitempty"`
@@ -37,6 +39,8 @@ type (
 		Path string `json:"path,omitempty"`
 		// Node gets the disk of "disk.add". It is a name, ID or address; empty: the node that is asked.
 		Node string `json:"node,omitempty"`
+		// Class is "fast" or "bulk", for "disk.class".
+		Class string `json:"class,omitempty"`
 
 		Undo bool `json:"undo,omitempty"` // cancel a removal that is still draining
 		// LessProtection accepts that the remaining disks allow less protection than there is now.

@@ -184,6 +184,9 @@ func (t *txn) putServer(op *fs.PutServer, r *fs.OpResult) error {
 	case old == nil:
 		return fs.KindNotFound
 	}
+	if old != nil && s.Class == "" {
+		s.Class = old.Class
+	}
 	r.ID = uint64(s.ID)
 	if old != nil && *old == s {
 		return nil

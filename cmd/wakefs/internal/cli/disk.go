@@ -26,14 +26,14 @@ func newDisk() *cobra.Command {
 if it is started again with its former --disk flags: it uses a disk that was added, and ignores
 one that was removed. Only "remove --erase" erases what is on a disk.`,
 	}
-	cmd.AddCommand(newList(admin.ListDisks, "List the disks of all nodes, with their space and state", printClusterDisks),
-		newDiskAdd(), newDiskRemove(), newDiskReplace())
+	cmd.AddCommand(newList(admin.ListDisks, "List the disks of all nodes, with their space, class and state", printClusterDisks),
+		newDiskAdd(), newDiskRemove(), newDiskReplace(), newDiskClass())
 	return cmd
 }
 
 func printClusterDisks(out io.Writer, list []admin.ClusterDisk) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "DISK\tNODE\tPATH\tSIZE\tFREE\tDATA\tSTATE")
+	fmt.Fprintln(w, "DISK\tNODE\tPATH\tSIZE\tFREE\tDATA\tCLASS\tSTATE")
 	for _, d := range list {
 		node := d.Node
 		if slices.ContainsFunc(list, func(o admin.ClusterDisk) bool { return o.Node == d.Node && o.NodeID != d.NodeID }) {
@@ -43,7 +43,8 @@ func printClusterDisks(out io.Writer, list []admin.ClusterDisk) error {
 		if d.Capacity > 0 && d.Failed == "" {
 			measurements = humanize.IBytes(d.Capacity) + "\t" + humanize.IBytes(d.Free) + "\t" + humanize.IBytes(d.Stored)
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", d.ID, node, readable(cmp.Or(d.Path, "-")), measurements, clusterDiskState(&d))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\n",
+			d.ID, node, readable(cmp.Or(d.Path, "-")), measurements, cmp.Or(d.Class, "-"), clusterDiskState(&d))
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -361,5 +362,37 @@ mounted where the old one was, and the data is rebuilt from the other disks.`,
 		},
 	}
 	f.add(cmd)
+	return cmd
+}
+
+func newDiskClass() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "class DISK fast|bulk",
+		Short: "Say whether a disk is for new data or for old data",
+		Long: `Say whether a disk is fast, and gets new data, or bulk, and gets old data. DISK is its ID in
+"wakefs disk list", or its folder on this node.
+
+wakefs takes a disk for fast if the kernel says that it does not rotate. Use this command where the
+kernel is wrong, as it often is about virtual disks and RAID controllers. The class is remembered.`,
+		Example: "  wakefs disk class /ssd1 fast\n  wakefs disk class 7 bulk",
+		Args:    args(cobra.ExactArgs(2)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			if !fs.DiskClass(a[1]).Valid() {
+				return usagef("%q is not a class: give fast or bulk", a[1])
+			}
+			d, err := call(cmd.Context(), admin.SetDiskClass, admin.DiskRequest{Disk: diskName(a[0]), Class: a[1]})
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return printJSON(cmd.OutOrStdout(), d)
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "disk %d is now a %s disk; `%s` shows whether tiers are in use\n",
+				d.ID, d.Class, commandLine("status"))
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }

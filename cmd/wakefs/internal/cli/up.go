@@ -91,6 +91,8 @@ leaves no core dump, which would hold files and keys, unless GOTRACEBACK=crash i
 	addFlags(cmd, "Disks", func(f *pflag.FlagSet) {
 		f.StringArrayVar(&cfg.Disk, "disk", nil, "a folder to use as a disk, one on each real disk; repeat it")
 		f.IntVar(&cfg.Disks, "disks", 3, "how many folders of the data directory to use as disks")
+		f.StringVar(&cfg.DiskClass, "disk-class", "",
+			"fast or bulk, for all disks of this node (default: as recorded, and for a new disk as the kernel says)")
 		f.BoolVar(&cfg.Replace, "replace-disks", false,
 			"treat an empty disk folder as the replacement of a lost disk; ignored if the last start had it too")
 		f.StringArrayVar(&cfg.Wipe, "wipe", nil,

@@ -35,6 +35,7 @@ type Config struct {
 	LocalLocks bool
 	Disks      int      // number of folders under Data to use as disks
 	Disk       []string // folders to use as disks instead
+	DiskClass  string   // an fs.DiskClass for all disks; empty: each has its own
 	Listen     string   // TCP address in addition to the socket; empty: none
 	// address at which other machines reach the node; empty: derived from Listen
 	Advertise string
@@ -98,6 +99,8 @@ func (c *Config) Validate() error {
 		return fs.BadConfig("--snapshot-every %v: need 1s or more", c.SnapshotEvery)
 	case c.KeepDeleted < 0:
 		return fs.BadConfig("--keep-deleted %v: need 0 or more", c.KeepDeleted)
+	case c.DiskClass != "" && !fs.DiskClass(c.DiskClass).Valid():
+		return fs.BadConfig("--disk-class %q: need fast or bulk", c.DiskClass)
 	case !validZone(c.Zone):
 		return fs.BadConfig("--zone %q: need up to 63 letters, digits, dots, dashes or underscores", c.Zone)
 	case c.Memory != 0 && c.Memory < frontend.MinMemory:

@@ -141,6 +141,7 @@ func (n *Node) openDisks(ctx context.Context) error {
 	manager, layout, before, err := disks.Open(ctx, disks.Options{
 		Slots: n.slots, Layout: &n.layout, Replace: replace, Zone: n.cfg.Zone, Meta: n.session, Servers: n.servers,
 		Group: n.group, OnCorrupt: n.onCorrupt, Released: n.closeCopyDir, Tune: n.tuneChunks, Clock: n.clock, Log: n.log,
+		Class: fs.DiskClass(n.cfg.DiskClass),
 	})
 	if err != nil {
 		return err

@@ -80,6 +80,7 @@ func (n *Node) heartbeat(ctx context.Context) error {
 	}
 	n.servers.NoteRetained(disks, m.Status)
 	n.servers.NoteSlow(m.Status)
+	n.diskManager.NoteClasses(&m)
 	n.stripes.SetMap(m)
 	if err := n.trust.Refresh(ctx); err != nil {
 		return err

@@ -29,13 +29,14 @@ var changes = map[string]func(request []byte) []any{
 		return when(!q.AskRemoved, "id", q.Member, "name", q.Name)
 	}),
 
-	string(admin.DrainNode):   fields(nodeFields),
-	string(admin.SetFar):      fields(nodeFields),
-	string(admin.RemoveNode):  fields(nodeFields),
-	string(admin.AddDisk):     fields(diskFields),
-	string(admin.RemoveDisk):  fields(diskFields),
-	string(admin.EraseDisk):   fields(diskFields),
-	string(admin.ReplaceDisk): fields(diskFields),
+	string(admin.DrainNode):    fields(nodeFields),
+	string(admin.SetFar):       fields(nodeFields),
+	string(admin.RemoveNode):   fields(nodeFields),
+	string(admin.AddDisk):      fields(diskFields),
+	string(admin.RemoveDisk):   fields(diskFields),
+	string(admin.EraseDisk):    fields(diskFields),
+	string(admin.ReplaceDisk):  fields(diskFields),
+	string(admin.SetDiskClass): fields(func(q *admin.DiskRequest) []any { return []any{"disk", q.Disk, "class", q.Class} }),
 	string(admin.Protect): fields(func(q *admin.ProtectRequest) []any {
 		return when(!q.DryRun && *q != admin.ProtectRequest{}, "against", q.Against, "failures", q.Failures)
 	}),

@@ -145,6 +145,7 @@ func (h *diskHandlers) describe(m *fs.ClusterMap, id fs.ServerID) admin.ClusterD
 	}
 	s := &m.Servers[i]
 	row := admin.ClusterDisk{ID: uint32(id), NodeID: s.Node(), Node: h.nameOf(s.Node()), State: admin.DiskOK}
+	row.Class = string(s.Class)
 	if i < len(m.Status) && !s.Lost {
 		st := &m.Status[i]
 		row.Failed, row.Capacity, row.Free, row.Stored = st.Failed, st.Capacity, st.Free, st.LiveBytes

@@ -54,6 +54,7 @@ func (h *diskHandlers) addRoutes(r routes) {
 	serve(r, admin.RemoveDisk, h.remove)
 	serve(r, admin.EraseDisk, h.erase)
 	serve(r, admin.ReplaceDisk, h.replace)
+	serve(r, admin.SetDiskClass, h.setClass)
 
 	h.leaderShow = r.forward.toLeader(diskRowCall, jsonCall(h.row))
 	h.leaderNeed = r.forward.toLeader(diskNeedCall, jsonCall(h.need))
@@ -169,6 +170,20 @@ func (h *diskHandlers) add(ctx context.Context, q admin.DiskRequest) (row admin.
 		return row, err
 	}
 	return h.showOwn(ctx, id, h.local.Paths()[id])
+}
+
+func (h *diskHandlers) setClass(ctx context.Context, q admin.DiskRequest) (row admin.ClusterDisk, err error) {
+	s, err := h.find(ctx, q.Disk)
+	if err != nil {
+		return row, err
+	}
+	if s.Node() != h.peers.Self() {
+		return passOn(ctx, h.peers, s.Node(), admin.SetDiskClass, q)
+	}
+	if err := h.manager.SetClass(ctx, s.ID, fs.DiskClass(q.Class)); err != nil {
+		return row, err
+	}
+	return h.showOwn(ctx, s.ID, h.local.Paths()[s.ID])
 }
 
 func accepted(q *admin.DiskRequest) disks.Accept {

@@ -165,6 +165,7 @@ func (m *Manager) add(ctx context.Context, s *datadir.Slot, replaced fs.ServerID
 		return 0, errors.Join(err, server.Close())
 	}
 	info := fs.ServerInfo{UUID: server.UUID(), Domain: m.unusedDomain(&cluster)}
+	info.Class = m.classFor(&cluster, info.UUID, s.Path)
 	if known := findUUID(&cluster, info.UUID); known != nil {
 		info.ID = known.ID // which ends its being lost
 	}

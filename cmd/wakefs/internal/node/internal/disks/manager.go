@@ -19,6 +19,8 @@ type Manager struct {
 	host    Host
 	turn    chan struct{} // held during a change; capacity 1
 	leaving atomic.Bool   // the layout may have disks that are being removed
+
+	unclassified chan struct{} // signalled by NoteClasses
 }
 
 // Host is what a Manager needs from its node.
@@ -54,6 +56,7 @@ func (m *Manager) Start(h Host) {
 	m.host = h
 	m.leaving.Store(len(m.Layout.Leaving) > 0)
 	m.Group.Go("the removal of a disk", m.finishRemovals)
+	m.Group.Go("the classes of the disks", m.classify)
 }
 
 // begin waits until no other change is under way. The caller must call end unless it fails.

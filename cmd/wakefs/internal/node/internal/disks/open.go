@@ -27,6 +27,7 @@ type Options struct {
 	Layout  *datadir.Layout // as of the last run; Open may postpone its SweepAfter
 	Replace bool            // an empty folder replaces the disk that was there
 	Zone    string          // of this node; empty to keep the recorded one, "." for none
+	Class   fs.DiskClass    // of all disks of this node; empty to let each have its own
 
 	Meta      fs.Meta
 	Servers   *Cluster              // receives the servers
@@ -56,7 +57,7 @@ func Open(ctx context.Context, o Options) (*Manager, datadir.Layout, fs.ClusterM
 		Options: o, node: o.Layout.Node, system: o.Layout.System, cache: pebble.NewCache(8 << 20),
 		served: make(map[fs.ServerID]*chunks.Disk),
 	}
-	m := &Manager{opener: p, turn: make(chan struct{}, 1)}
+	m := &Manager{opener: p, turn: make(chan struct{}, 1), unclassified: make(chan struct{}, 1)}
 	o.Group.OnClose("the data disks", p.close)
 	l, cluster, err := p.openAll(ctx)
 	return m, l, cluster, err
@@ -123,7 +124,7 @@ func (p *opener) openAll(ctx context.Context) (l datadir.Layout, cluster fs.Clus
 			if s.ID.Blank() == there {
 				continue
 			}
-			uuid, err := p.openDisk(ctx, s, p.domain(i))
+			uuid, err := p.openDisk(ctx, &cluster, s, p.domain(i))
 			if err != nil {
 				return err
 			}
@@ -152,7 +153,9 @@ func (p *opener) openAll(ctx context.Context) (l datadir.Layout, cluster fs.Clus
 }
 
 // openDisk opens the chunk server of a slot and returns its UUID.
-func (p *opener) openDisk(ctx context.Context, s *datadir.Slot, domain string) (uuid string, err error) {
+func (p *opener) openDisk(
+	ctx context.Context, cluster *fs.ClusterMap, s *datadir.Slot, domain string,
+) (uuid string, err error) {
 	if s.Lost != "" && !s.Wipe && !p.Replace {
 		return s.Lost, p.registerAbsent(ctx, s, s.Lost, domain, fmt.Errorf("the disk %s is missing", s.Path))
 	}
@@ -165,7 +168,8 @@ func (p *opener) openDisk(ctx context.Context, s *datadir.Slot, domain string) (
 	if err != nil {
 		return "", fmt.Errorf("disk %s: %w", s.Path, err)
 	}
-	id, err := p.register(ctx, fs.ServerInfo{UUID: server.UUID(), Domain: domain})
+	class := p.classFor(cluster, server.UUID(), s.Path)
+	id, err := p.register(ctx, fs.ServerInfo{UUID: server.UUID(), Domain: domain, Class: class})
 	if err != nil {
 		return "", err
 	}
