@@ -43,6 +43,9 @@ type PG struct {
 	// Absent has bit i set if the group is writable although member i is unreachable. Writers skip
 	// that shard and record it as missing, so it is rebuilt when the member returns.
 	Absent uint32
+	// TakesOld marks the groups of bulk disks that get old data while tiers are in use, by Weight.
+	// They also get the new stripes that no writable group takes.
+	TakesOld bool
 }
 
 // ServerInfo is the persistent record of a chunk server.

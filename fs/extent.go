@@ -143,14 +143,18 @@ func (p *PG) Append(b []byte) []byte {
 		b = appendServers(b, p.Members)
 		b = AppendBool(b, p.Writable)
 		b = AppendUint(b, p.Weight)
-		if len(p.Next) == 0 && len(p.Past) == 0 && p.Absent == 0 {
+		if len(p.Next) == 0 && len(p.Past) == 0 && p.Absent == 0 && !p.TakesOld {
 			return b
 		}
 		b = appendServers(appendServers(b, p.Next), p.Past)
-		if p.Absent == 0 {
+		if p.Absent == 0 && !p.TakesOld {
 			return b
 		}
-		return AppendUint(b, p.Absent)
+		b = AppendUint(b, p.Absent)
+		if !p.TakesOld {
+			return b
+		}
+		return AppendBool(b, true)
 	})
 }
 
@@ -161,6 +165,7 @@ func (p *PG) Decode(d *Decoder) {
 	p.Members = decodeServers(&r)
 	p.Writable, p.Weight = r.Bool(), r.Uint32()
 	p.Next, p.Past, p.Absent = decodeServers(&r), decodeServers(&r), r.Uint32()
+	p.TakesOld = r.Bool()
 	d.join(&r)
 }
 

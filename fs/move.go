@@ -100,7 +100,7 @@ func (v *Victim) UsedBytes() (n int64) {
 // VictimSource chooses the stripes that a janitor empties. The metadata node in the janitor's
 // process implements it, and has victims only while it leads.
 type VictimSource interface {
-	// Both methods may return victims together with the error about another stripe.
+	// All methods may return victims together with the error about another stripe.
 
 	// Victims waits until disks are short of space and some stripes have garbage, and returns the
 	// emptiest. Only one goroutine may call it, once it has finished with the previous victims.
@@ -109,4 +109,8 @@ type VictimSource interface {
 	// live ones in the groups. next is where to continue, or 0 at the end. KindUnsupported before
 	// format 5.
 	VictimsIn(ctx context.Context, groups []PGID, after StripeID) (victims []Victim, next StripeID, err error)
+	// Overflow returns the next stripes that should move from the fast disks to the bulk disks, the
+	// oldest first, or none. Only one goroutine may call it, once it has finished with the previous
+	// victims.
+	Overflow(ctx context.Context) ([]Victim, error)
 }

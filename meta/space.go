@@ -146,6 +146,18 @@ func (n *Node) VictimsIn(ctx context.Context, groups []fs.PGID, after fs.StripeI
 	return n.victims.In(ctx, groups, after)
 }
 
+// Overflow implements fs.VictimSource. It returns none unless this node leads.
+func (n *Node) Overflow(ctx context.Context) ([]fs.Victim, error) {
+	if !n.Leads() {
+		return nil, nil
+	}
+	bytes, groups, err := n.placer.Overflow()
+	if bytes == 0 {
+		return nil, err
+	}
+	return n.oldest.Next(ctx, groups, bytes)
+}
+
 // Space implements history.Host.
 func (h backgroundHost) Space() (s history.Space, err error) {
 	n := h.n

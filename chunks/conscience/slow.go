@@ -76,6 +76,8 @@ type Verdict struct {
 // concurrent use.
 type Judge[ID comparable] struct {
 	OfReads bool // the paces are those of reads
+	// Alike, if set, reports whether two disks are compared with each other.
+	Alike func(a, b ID) bool
 
 	records map[ID]*paceRecord
 }
@@ -122,7 +124,7 @@ func (j *Judge[ID]) Observe(now time.Time, id ID, pace time.Duration) {
 	r.latest, r.latestAt = pace, now
 
 	if r.Slow {
-		j.reconsider(now, r)
+		j.reconsider(now, id, r)
 		return
 	}
 	if pace < SlowFloor {
@@ -130,7 +132,7 @@ func (j *Judge[ID]) Observe(now time.Time, id ID, pace time.Duration) {
 		return
 	}
 
-	switch peers := j.peersOf(r, now.Add(-peerAge)); {
+	switch peers := j.peersOf(id, now.Add(-peerAge)); {
 	case peers == 0:
 	case pace < SlowFactor*peers:
 		r.strikes = 0
@@ -163,10 +165,10 @@ func (r *paceRecord) strike(now time.Time, peers time.Duration, needed int) {
 }
 
 // reconsider applies the latest pace of a slow disk. It takes half the factor to be acquitted.
-func (j *Judge[ID]) reconsider(now time.Time, r *paceRecord) {
+func (j *Judge[ID]) reconsider(now time.Time, id ID, r *paceRecord) {
 	var peers time.Duration
 	if r.latest >= SlowFloor {
-		peers = j.peersOf(r, time.Time{})
+		peers = j.peersOf(id, time.Time{})
 	}
 
 	switch {
@@ -184,10 +186,10 @@ func (j *Judge[ID]) reconsider(now time.Time, r *paceRecord) {
 
 // peersOf returns the pace that most of the other disks have reached since some time, or 0. A disk
 // is thus not slow merely because a few are fast.
-func (j *Judge[ID]) peersOf(r *paceRecord, since time.Time) time.Duration {
+func (j *Judge[ID]) peersOf(id ID, since time.Time) time.Duration {
 	var paces []time.Duration
-	for _, peer := range j.records {
-		if peer != r && peer.latestAt.After(since) {
+	for other, peer := range j.records {
+		if other != id && peer.latestAt.After(since) && (j.Alike == nil || j.Alike(id, other)) {
 			paces = append(paces, peer.latest)
 		}
 	}

@@ -6,7 +6,8 @@
 // Shortage say whether there is space to bring data up to the target.
 //
 // They also share one judgement of room: which disks take new data (full.go), and how much of the
-// space a rebuild may take (rebuild.go).
+// space a rebuild may take (rebuild.go). tiers.go says whether fast and bulk disks are used apart,
+// and how much data must move between them.
 //
 // Only the records count. Corruption that no read or scrub has found is invisible here.
 package protection

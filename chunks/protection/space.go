@@ -46,9 +46,13 @@ func Measure(m *fs.ClusterMap) Space {
 	disks = slices.DeleteFunc(disks, func(c conscience.Candidate) bool { return !counted[c.Info.ID] })
 
 	space := Space{Unusable: map[string]uint64{}}
+	capacity := conscience.Capacity
+	if ClassesOf(m).Tiered() {
+		capacity = tieredCapacity
+	}
 	var left []uint64
-	space.Capacity, left = conscience.Capacity(disks, target)
-	space.Free, _ = conscience.Capacity(roomy, target)
+	space.Capacity, left = capacity(disks, target)
+	space.Free, _ = capacity(roomy, target)
 	for i := range disks {
 		space.Raw += disks[i].Free
 		space.Unusable[disks[i].Info.Node()] += left[i]

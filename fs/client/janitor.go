@@ -43,6 +43,7 @@ type Counts struct {
 	Packed    uint64 // small files moved into shared stripes
 	Swept     uint64 // unreferenced shards deleted
 	Moved     uint64 // shards copied to this node's disks by rebalancing
+	Demoted   uint64 // bytes of data moved to the bulk disks
 }
 
 // NewJanitor returns a Janitor that uses the session and the stripes of c, which should serve

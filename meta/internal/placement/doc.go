@@ -17,6 +17,8 @@
 //     only to make room (room.go, repairs.go). Full disks alone never lower the tolerance of new
 //     data (protection.ForWrites).
 //  6. Replacements, moves and rewriting leave room for writers (protection.Budget).
+//  7. A disk's class never lowers the protection, stops a write or starts the move of a group
+//     (tiers.go).
 //
 // A Placer has one mutex. It is never held while the Host is called.
 //

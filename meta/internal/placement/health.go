@@ -157,6 +157,9 @@ func (p *Placer) judgeLocked(now time.Time, s *fs.ServerStatus) (changed bool) {
 	return was != p.slowLocked(s.ID)
 }
 
+// alikeLocked reports whether two servers are compared with each other.
+func (p *Placer) alikeLocked(a, b fs.ServerID) bool { return p.classes[a] == p.classes[b] }
+
 func (p *Placer) slowLocked(id fs.ServerID) bool {
 	return p.writeJudge.Verdict(id).Slow || p.readJudge.Verdict(id).Slow
 }
@@ -184,21 +187,37 @@ const (
 
 // stalledLocked returns the servers that are healthy but have stalled. Every stripe would wait for
 // such a straggler, so it gets no new data as long as two others remain, and protect it as well.
+//
+// A bulk disk is compared only with its own class. A fast disk is also compared with all, because
+// two disks have no median, and the bulk disks can stand in.
 func (p *Placer) stalledLocked(now time.Time) map[fs.ServerID]bool {
+	stalled := p.stalledAmongLocked(now, "")
+	if p.classes == nil {
+		return stalled
+	}
+	maps.DeleteFunc(stalled, func(id fs.ServerID, _ bool) bool { return p.classes[id] == fs.BulkDisk })
+	maps.Copy(stalled, p.stalledAmongLocked(now, fs.FastDisk))
+	maps.Copy(stalled, p.stalledAmongLocked(now, fs.BulkDisk))
+	return stalled
+}
+
+// stalledAmongLocked is stalledLocked for the servers of one class, or for all if that is empty.
+func (p *Placer) stalledAmongLocked(now time.Time, class fs.DiskClass) map[fs.ServerID]bool {
+	counts := func(id fs.ServerID) bool { return (class == "" || p.classes[id] == class) && p.healthyLocked(id, now) }
+	stalled := map[fs.ServerID]bool{}
 	var all []float64
 	for id, r := range p.reports {
-		if p.healthyLocked(id, now) {
+		if counts(id) {
 			all = append(all, r.Latency)
 		}
 	}
 	if len(all) < 3 {
-		return nil
+		return stalled
 	}
 	slices.Sort(all)
 	bound := max(stallLatency, stallFactor*all[(len(all)-1)/2])
-	stalled := map[fs.ServerID]bool{}
 	for id, r := range p.reports {
-		if r.Latency > bound && p.healthyLocked(id, now) && len(all)-len(stalled) > 2 {
+		if r.Latency > bound && counts(id) && len(all)-len(stalled) > 2 {
 			stalled[id] = true
 		}
 	}

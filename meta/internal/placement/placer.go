@@ -66,6 +66,8 @@ type Placer struct {
 	since   time.Time            // when this node became the leader
 
 	standings map[fs.ServerID]float64 // see standingsLocked
+	// classes holds the class of each server as of the last survey, or is nil without tiers.
+	classes map[fs.ServerID]fs.DiskClass
 
 	writeJudge, readJudge conscience.Judge[fs.ServerID]
 }
@@ -86,8 +88,8 @@ func (p *Placer) Lead() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	clear(p.reports)
-	p.writeJudge = conscience.Judge[fs.ServerID]{}
-	p.readJudge = conscience.Judge[fs.ServerID]{OfReads: true}
+	p.writeJudge = conscience.Judge[fs.ServerID]{Alike: p.alikeLocked}
+	p.readJudge = conscience.Judge[fs.ServerID]{OfReads: true, Alike: p.alikeLocked}
 	p.since = time.Now()
 }
 

@@ -26,6 +26,7 @@ import (
 //   - Members move off full disks if that lets writers use space on others (see makeRoom), or
 //     if missing shards cannot be rebuilt there (see unblockRepairs).
 //   - While only one of several hosts is reachable, see planOutage.
+//   - With tiers, the writable groups are of one class, and a second set takes old data (tiers.go).
 //
 // Apart from rng, plan is pure.
 func plan(state cluster, pgs []fs.PG, rng *rand.Rand) []fs.PG {
@@ -36,15 +37,7 @@ func plan(state cluster, pgs []fs.PG, rng *rand.Rand) []fs.PG {
 	}
 	p.unblockRepairs(all)
 	p.makeRoom(all)
-	reserve := p.holdBack(all)
-	for i := range all {
-		if all[i].Writable {
-			p.writable = append(p.writable, all[i])
-		}
-	}
-	all = p.evenOut(append(all, p.create()...), reserve)
-	p.weigh(all)
-	all = p.addSpares(all)
+	all = p.openForOldData(p.addSpares(p.open(all)))
 	var out []fs.PG
 	for i := range all {
 		if i >= len(pgs) {
@@ -55,6 +48,20 @@ func plan(state cluster, pgs []fs.PG, rng *rand.Rand) []fs.PG {
 		}
 	}
 	return out
+}
+
+// open takes groups that are writable if they are fit. It returns them, and perhaps new ones, with
+// as many writable as the healthy servers need, and with their weights.
+func (p *planner) open(groups []fs.PG) []fs.PG {
+	reserve := p.holdBack(groups)
+	for i := range groups {
+		if groups[i].Writable {
+			p.writable = append(p.writable, groups[i])
+		}
+	}
+	groups = p.evenOut(append(groups, p.create()...), reserve)
+	p.weigh(groups)
+	return groups
 }
 
 type planner struct {
@@ -71,6 +78,7 @@ type planner struct {
 
 	// For new stripes; see chooseScheme.
 	writeTarget fs.Tolerance
+	class       fs.DiskClass           // of writers; empty if they may have both
 	scheme      fs.Scheme              // zero if nothing is writable
 	writers     []conscience.Candidate // the servers that could get them
 	healthy     []conscience.Candidate // the servers that get them
@@ -84,7 +92,7 @@ type planner struct {
 func newPlanner(state cluster, pgs []fs.PG, rng *rand.Rand) *planner {
 	p := &planner{
 		cluster: state, pgs: pgs, rng: rng,
-		byID: map[fs.ServerID]*conscience.Candidate{}, scores: map[fs.ServerID]float64{},
+		byID: map[fs.ServerID]*conscience.Candidate{},
 	}
 	p.headroom = sync.OnceValue(state.headroom)
 	var m fs.ClusterMap
@@ -95,12 +103,22 @@ func newPlanner(state cluster, pgs []fs.PG, rng *rand.Rand) *planner {
 	p.layout, p.target = protection.NewLayout(&m), protection.Target(p.protection, m.Servers)
 	p.moves = slices.DeleteFunc(slices.Clone(pgs), func(pg fs.PG) bool { return len(pg.Next) == 0 })
 	p.chooseScheme()
+	p.noteHealthy()
+	return p
+}
+
+// noteHealthy derives the other fields for new stripes from the scheme and its servers.
+func (p *planner) noteHealthy() {
+	p.bottlenecks = nil
+	if p.scheme.K > 0 {
+		p.bottlenecks = conscience.Bottlenecks(slices.Concat(p.healthy, p.absent), p.scheme, p.writeTarget)
+	}
+	p.scores = map[fs.ServerID]float64{}
 	hosts := map[string]bool{}
 	for _, c := range p.healthy {
 		p.scores[c.Info.ID], hosts[c.Info.Node()] = c.Score, true
 	}
 	p.hosts = len(hosts)
-	return p
 }
 
 // leastProtectedFirst returns the indexes of the groups in the order in which they get to move.
@@ -121,18 +139,23 @@ func (p *planner) revise(pg fs.PG) fs.PG {
 		p.cancelMove(&pg) // it was planned for other members
 	}
 	settled := p.rebalance(&pg) != moving
-	absent := p.absentMembers(&pg)
+	pg.Writable = settled && p.isFit(&pg)
+	pg.Absent = 0
+	if pg.Writable {
+		pg.Absent = p.absentMembers(&pg)
+	}
+	return pg
+}
+
+// isFit reports whether a group whose members stay can take new stripes.
+func (p *planner) isFit(pg *fs.PG) bool {
+	absent := p.absentMembers(pg)
 	healthy := true
 	for i, m := range pg.Members {
 		healthy = healthy && (absent&(1<<i) != 0 || p.scores[m] > 0)
 	}
-	suits := pg.Scheme == p.scheme && p.layout.Meets(&pg, p.writeTarget) && p.fillsBottlenecks(&pg)
-	pg.Writable = suits && healthy && bits.OnesCount32(absent) < len(pg.Members) && settled && !isSpare(&pg)
-	pg.Absent = 0
-	if pg.Writable {
-		pg.Absent = absent
-	}
-	return pg
+	suits := pg.Scheme == p.scheme && p.layout.Meets(pg, p.writeTarget) && p.fillsBottlenecks(pg)
+	return suits && healthy && bits.OnesCount32(absent) < len(pg.Members) && !isSpare(pg)
 }
 
 // pastAfter returns the Past of a group that gets the given members. Readers then find the shards
@@ -170,7 +193,7 @@ func (p *planner) replaceLost(pg fs.PG) []fs.ServerID {
 	candidates := slices.DeleteFunc(slices.Clone(p.servers), func(c conscience.Candidate) bool {
 		return !slices.Contains(keep, c.Info.ID) && !p.affords(&pg, c.Info.ID)
 	})
-	placed, err := conscience.PlaceFor(candidates, pg.Scheme, p.target, p.rng, keep...)
+	placed, err := p.placeInClass(&pg, candidates, pg.Scheme, keep)
 	if err != nil {
 		return pg.Members // its data is rewritten, as far as there is room
 	}
@@ -192,7 +215,7 @@ func (p *planner) lost(id fs.ServerID) bool {
 
 func changed(a, b *fs.PG) bool {
 	return a.Writable != b.Writable || a.Weight != b.Weight || !slices.Equal(a.Members, b.Members) ||
-		!slices.Equal(a.Next, b.Next) || a.Absent != b.Absent
+		!slices.Equal(a.Next, b.Next) || a.Absent != b.Absent || a.TakesOld != b.TakesOld
 }
 
 // create returns new groups, until there are enough and every healthy server is in one.

@@ -123,7 +123,7 @@ func (p *planner) nextMembers(pg *fs.PG, g goal) []fs.ServerID {
 	for _, id := range g.keep {
 		g.destinations = append(g.destinations, *p.byID[id])
 	}
-	placed, err := conscience.PlaceFor(g.destinations, g.scheme, p.target, p.rng, g.keep...)
+	placed, err := p.placeInClass(pg, g.destinations, g.scheme, g.keep)
 	if err != nil {
 		return nil // not with enough destinations
 	}

@@ -38,7 +38,7 @@ func (p *planner) refusesShards(id fs.ServerID) bool {
 // moveSlot starts to move one slot to a server that has room for it, if the target allows any.
 func (p *planner) moveSlot(pg *fs.PG, slot int) {
 	next := slices.Clone(pg.Members)
-	for _, c := range p.destinations(pg) {
+	for _, c := range p.ownClassFirst(pg, p.destinations(pg)) {
 		next[slot] = c.Info.ID
 		if p.hasRoomFor(pg, c) && p.meetsWith(pg, next) {
 			p.startMove(pg, next)

@@ -44,13 +44,11 @@ func (p *planner) chooseScheme() {
 	if len(working) == 1 && registered > 1 {
 		schemes = nil // refuse writes rather than store them without redundancy
 	}
+	p.chooseClass(schemes)
 	p.scheme, p.healthy = p.firstSupported(schemes)
 	p.narrowForScores(schemes)
 	if len(hosts) == 1 && len(p.away) > 0 {
 		p.planOutage(working[0].Info.Node())
-	}
-	if p.scheme.K > 0 {
-		p.bottlenecks = conscience.Bottlenecks(slices.Concat(p.healthy, p.absent), p.scheme, p.writeTarget)
 	}
 }
 

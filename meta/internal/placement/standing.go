@@ -30,8 +30,8 @@ func (p *Placer) fitnessLocked(s fs.ServerStatus, now time.Time) float64 {
 	}
 
 	sum, known := 0.0, 0.0
-	for _, r := range p.reports {
-		if r.fitness > 0 {
+	for id, r := range p.reports {
+		if r.fitness > 0 && p.alikeLocked(id, s.ID) {
 			sum += r.fitness
 			known++
 		}

@@ -28,6 +28,9 @@ type cluster struct {
 	// standings holds scores that rarely change; see standing.go.
 	standings map[fs.ServerID]float64
 
+	// tiers is nil unless tiers are in use.
+	tiers *tiers
+
 	protection   fs.Protection
 	waitForHosts bool // see Config.WaitForHosts
 
@@ -46,10 +49,15 @@ func (p *Placer) survey(m *fs.ClusterMap, census *lazyCensus) cluster {
 	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	tiers := tiersOf(m)
+	p.classes = nil
+	if tiers != nil {
+		p.classes = tiers.classes
+	}
 	out := cluster{
 		free: map[fs.ServerID]uint64{}, away: map[fs.ServerID]bool{}, overdue: map[fs.ServerID]bool{},
 		wasFull: map[fs.ServerID]bool{}, slow: map[fs.ServerID]bool{}, stalled: p.stalledLocked(now),
-		protection: m.Protection, waitForHosts: p.cfg.WaitForHosts,
+		protection: m.Protection, waitForHosts: p.cfg.WaitForHosts, tiers: tiers,
 		stored: census.stored, kept: census.keptBytes, census: census.rows,
 		headroom: func() uint64 { return protection.Headroom(protection.Reclaimed(m, census.rows())) },
 		budget:   sync.OnceValue(func() *protection.Budget { return protection.NewBudget(m, census.rows()) }),

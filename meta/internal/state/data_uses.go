@@ -149,6 +149,16 @@ func (s *rangeSet) union() []fs.StripeRange {
 	return out
 }
 
+// Born returns the number of the Tx that wrote the first of a stripe's references, which a Move
+// keeps. It is 0 for a stripe without references, and for data from before history was started.
+func Born(r kv.Reader, id fs.StripeID) (born fs.TxNum, err error) {
+	err = eachUseOf(r, id, func(m *image, _ *fs.Extent) bool {
+		born = m.born
+		return false
+	})
+	return born, wrapErr("age of stripe", "", err)
+}
+
 // Measure returns what is in use of a stripe, and how many references it has read for that.
 // Errors: KindNotFound, and KindCorrupt if the uses do not add up to the stripe's live bytes.
 func Measure(r kv.Reader, id fs.StripeID) (v fs.Victim, uses int, err error) {

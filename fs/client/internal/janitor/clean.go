@@ -63,7 +63,7 @@ func (j *Janitor) writerFor(group fs.PGID) writer {
 	return func(ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte) (fs.Stripe, bool, error) {
 		pg, err := j.stripes.Group(ctx, group)
 		if err != nil || !j.isSettled(&pg) {
-			return j.stripes.TryWrite(ctx, id, owner, data)
+			return j.writerAfter(group)(ctx, id, owner, data)
 		}
 		return j.stripes.TryWriteTo(ctx, pg, id, owner, data)
 	}

@@ -45,7 +45,7 @@ func (j *Janitor) Compact(ctx context.Context, ino fs.Ino) error {
 		if len(r.from) < minRun && !j.anyDead(ctx, r.from) {
 			return nil
 		}
-		moved, err := j.rewrite(ctx, []*relocation{r}, 0, j.stripes.TryWrite)
+		moved, err := j.rewrite(ctx, []*relocation{r}, 0)
 		j.count(func(c *Counts) { c.Compacted += uint64(moved) })
 		return err
 	})

@@ -50,6 +50,7 @@ type Counts struct {
 	Packed    uint64 // small files moved into shared stripes
 	Swept     uint64 // unreferenced shards deleted
 	Moved     uint64 // shards copied to this node's disks by rebalancing
+	Demoted   uint64 // bytes of data moved to the bulk disks
 }
 
 // Intervals and limits of the background tasks.
@@ -160,6 +161,7 @@ func (j *Janitor) Run(ctx context.Context) {
 	moves.Go(func() { j.runRebalance(ctx) })
 	if source := j.victims(); source != nil {
 		moves.Go(func() { j.runCleaner(ctx, source) })
+		moves.Go(func() { j.runDemotion(ctx, source) })
 	}
 	if source := j.inline(); source != nil {
 		moves.Go(func() { j.runInline(ctx, source) })

@@ -60,7 +60,7 @@ func (j *Janitor) packIdle(ctx context.Context) error {
 func (j *Janitor) Pack(ctx context.Context, inos []fs.Ino, least int) (left []fs.Ino, err error) {
 	var p pack
 	write := func() error {
-		moved, err := j.rewrite(ctx, p.take(), 0, j.stripes.TryWrite)
+		moved, err := j.rewrite(ctx, p.take(), 0)
 		j.count(func(c *Counts) { c.Packed += uint64(moved) })
 		return err
 	}

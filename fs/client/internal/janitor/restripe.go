@@ -36,7 +36,7 @@ func (j *Janitor) restripe(ctx context.Context) error {
 		}
 		failed = cmp.Or(failed, err)
 		for _, batch := range batches(victims) {
-			err := j.move(ctx, batch, j.stripes.TryWrite)
+			err := j.move(ctx, batch, j.writerAfter(groupsOfVictims(batch)...))
 			if fs.KindOf(err) == fs.KindNoSpace {
 				return err
 			}
@@ -72,7 +72,7 @@ func (j *Janitor) restripeFiles(ctx context.Context, groups []fs.PGID) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	write := func(files ...*relocation) {
-		moved, err := j.rewrite(ctx, files, changeRetries, j.stripes.TryWrite)
+		moved, err := j.rewrite(ctx, files, changeRetries)
 		j.count(func(c *Counts) { c.Compacted += uint64(min(moved, 1)) })
 		failed = cmp.Or(failed, err)
 		if still, err := j.stranded(ctx); err != nil || len(still) == 0 {

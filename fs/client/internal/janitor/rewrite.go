@@ -64,7 +64,7 @@ func (r *relocation) narrow(version fs.Version, now []fs.Extent) {
 // extents to it. It returns how many files were moved. One that is unreadable stays where it is,
 // and its error is returned after the others have moved. One that changes in the meantime gets
 // retries further attempts, for the ranges that were not overwritten.
-func (j *Janitor) rewrite(ctx context.Context, files []*relocation, retries int, write writer) (moved int, err error) {
+func (j *Janitor) rewrite(ctx context.Context, files []*relocation, retries int) (moved int, err error) {
 	size := int64(0)
 	for _, r := range files {
 		size += r.size()
@@ -94,6 +94,7 @@ func (j *Janitor) rewrite(ctx context.Context, files []*relocation, retries int,
 	}
 	var st fs.Stripe
 	stored := j.clock()
+	write := j.writerAfter(groupsOfFiles(files)...)
 	st, busy, err = write(ctx, id, fs.Owner{Ino: files[0].ino, Off: files[0].from[0].Off}, data)
 	if err != nil {
 		return 0, err

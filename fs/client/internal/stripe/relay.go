@@ -90,7 +90,7 @@ func (s *Store) writeThroughRelay(
 	if fs.MayUseReserve(ctx) || len(s.recentlyFull()) > 0 {
 		return st, false, false, nil
 	}
-	pg, done, ok := s.pick(len(data), false, false, nil)
+	pg, done, ok := s.pick(len(data), false, false, nil, newData)
 	if !ok {
 		return st, false, false, nil
 	}

@@ -131,8 +131,8 @@ func (s *Store) awaitRegularRoom(ctx context.Context, n int) room {
 func (s *Store) avoidsSpares(n int, free room, began time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	usable := slices.DeleteFunc(s.withRoomLocked(s.mu.m.PGs, n, free), func(pg fs.PG) bool { return !pg.Writable })
-	if len(usable) == 0 || slices.ContainsFunc(usable, func(pg fs.PG) bool { return pg.Weight > 0 }) {
+	usable := forAge(s.withRoomLocked(s.mu.m.PGs, n, free), newData)
+	if !slices.ContainsFunc(usable, func(pg fs.PG) bool { return pg.Writable }) || slices.ContainsFunc(usable, isRegular) {
 		return false
 	}
 	// The writes behind one that has waited in vain do not wait.
@@ -168,7 +168,7 @@ func (s *Store) lacksOnlyRoom(n int, free room) bool {
 	if len(free) == 0 {
 		return false
 	}
-	writable := func(pg fs.PG) bool { return pg.Writable }
+	writable := func(pg fs.PG) bool { return pg.Writable || pg.TakesOld }
 	pgs := s.Map().PGs
 	if !slices.ContainsFunc(pgs, writable) {
 		return s.noteFullInMap()

@@ -88,6 +88,7 @@ func (s *Store) TryWriteTo(
 type writeOptions struct {
 	skipAbsent bool // groups with absent members may be used
 	outage     bool // the caller polls, so there is no need to wait for a writable group
+	age        age
 }
 
 func (s *Store) write(
@@ -103,7 +104,7 @@ func (s *Store) write(
 			}
 		}
 		room := s.awaitRegularRoom(ctx, len(data))
-		pg, done, ok := s.pick(len(data), ignoreBackoff, o.skipAbsent, room)
+		pg, done, ok := s.pick(len(data), ignoreBackoff, o.skipAbsent, room, o.age)
 		if !ok && s.lacksOnlyRoom(len(data), room) {
 			return fs.Stripe{}, busy, errFull()
 		}
@@ -123,7 +124,7 @@ func (s *Store) write(
 			}
 			continue
 		}
-		w, err := s.put(ctx, pg, id, owner, data, putOptions{timeout: timeout})
+		w, err := s.put(ctx, pg, id, owner, data, putOptions{timeout: timeout, all: o.age == agingData})
 		done()
 		busy = busy || w.busy
 		if err == nil {
@@ -163,7 +164,7 @@ func (s *Store) write(
 // pick chooses a writable group for n bytes, and counts them as in flight until done is called. It
 // avoids servers in write backoff unless ignoreBackoff is set, groups with absent members unless
 // skipAbsent is set, and servers that are known to lack the room.
-func (s *Store) pick(n int, ignoreBackoff, skipAbsent bool, room room) (pg fs.PG, done func(), ok bool) {
+func (s *Store) pick(n int, ignoreBackoff, skipAbsent bool, room room, a age) (pg fs.PG, done func(), ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	pgs := s.mu.m.PGs
@@ -176,6 +177,7 @@ func (s *Store) pick(n int, ignoreBackoff, skipAbsent bool, room room) (pg fs.PG
 	if len(room) > 0 {
 		pgs = s.withRoomLocked(pgs, n, room)
 	}
+	pgs = forAge(pgs, a)
 	i := conscience.PickPG(pgs, func(id fs.PGID) int64 { return s.mu.load[id] }, s.mu.rng)
 	if i < 0 {
 		return fs.PG{}, nil, false
