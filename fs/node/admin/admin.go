@@ -29,6 +29,8 @@ type (
 		Remarks List[Problem] `json:"remarks"`
 		// Protection is nil without a leader, and when it is unknown.
 		Protection *Protection `json:"protection,omitempty"`
+		// Tiers is nil without a leader, and unless the cluster has both fast and bulk disks.
+		Tiers *Tiers `json:"tiers,omitempty"`
 		// Nodes is like the response to "node.list", but Left covers only the first few thousand
 		// stripes.
 		Nodes List[Node] `json:"nodes"`
@@ -65,7 +67,8 @@ type (
 		Running    int          `json:"running"` // function calls
 		Repaired   uint64       `json:"repaired"`
 		Compacted  uint64       `json:"compacted"`
-		Packed     uint64       `json:"packed"` // small files moved into shared stripes
+		Packed     uint64       `json:"packed"`        // small files moved into shared stripes
+		Demoted    uint64       `json:"demoted_bytes"` // data moved to the bulk disks
 		Swept      uint64       `json:"swept"`
 		RSS        uint64       `json:"rss"`      // bytes
 		CPUIdle    float64      `json:"cpu_idle"` // idle fraction of the machine's CPUs, 0 to 1

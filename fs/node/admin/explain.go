@@ -36,6 +36,7 @@ type (
 		Node     string     `json:"node"` // the node's name
 		NodeID   string     `json:"node_id"`
 		State    string     `json:"state"`
+		Class    string     `json:"class,omitempty"`  // as in ClusterDisk
 		Failed   string     `json:"failed,omitempty"` // why it fails requests
 		Score    float64    `json:"score"`            // 100 times the product of the terms
 		Terms    List[Term] `json:"terms"`

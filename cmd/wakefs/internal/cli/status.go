@@ -317,6 +317,9 @@ func printFiles(w io.Writer, st *admin.Status) {
 	if st.Space != nil {
 		fmt.Fprintf(w, "taken\t%s\n", spaceLine(st.Space))
 	}
+	if st.Tiers != nil {
+		fmt.Fprintf(w, "tiers\t%v\n", st.Tiers)
+	}
 	health := "all healthy"
 	if slices.ContainsFunc(st.Problems, func(p admin.Problem) bool { return p.Kind == admin.ProblemNoRedundancy }) {
 		health = "some without redundancy"

@@ -98,7 +98,7 @@ func (h *nodeHandlers) explainDisk(s *fs.ServerInfo, st *fs.ServerStatus, node s
 	r, slow, known := h.meta.Explain(s.ID)
 	d := admin.Explained{
 		ID: uint32(s.ID), Node: node, NodeID: s.Node(), State: stateOf(&r, st, s.Draining, slow, known),
-		Failed: r.Last.Failed, Score: r.Terms.Score(),
+		Failed: r.Last.Failed, Score: r.Terms.Score(), Class: string(s.Class),
 		Capacity: r.Last.Capacity, Free: r.Last.Free, CPUIdle: r.Last.CPUIdle, Latency: r.Last.Latency,
 		Queue: r.Last.Queue, Errors: r.Last.ErrorRate,
 		Silent: r.Silent.Seconds(),

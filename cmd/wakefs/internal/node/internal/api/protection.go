@@ -102,6 +102,7 @@ func describeProtection(m *fs.ClusterMap, census []fs.CensusRow) (*admin.Protect
 	data := diagnosis.Data{Report: protection.Assess(m, census), Space: protection.Measure(m), Setting: setting}
 	data.LeftToCopy, data.MakingRoom = protection.MakingRoom(m, census)
 	data.LeftOver = protection.LeftOver(m, census)
+	data.Tiers = describeTiers(m, census)
 	data.Costs = costsOfLoss(m, census)
 	if shortfall, found := protection.FindShortfall(m); found {
 		data.Shortfall = &shortfall

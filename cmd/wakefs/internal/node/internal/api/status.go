@@ -328,7 +328,7 @@ func (h *statusHandlers) addCluster(
 	st.Capacity, st.Free = size.Capacity, size.Free
 	st.Stripes, st.Degraded, st.Dead = m.Stripes, m.Degraded, m.Dead
 	st.Protection, st.Lost, st.Unreadable = report, data.Lost.Stripes, data.Unreadable.Stripes
-	st.OffsiteOnly = data.Offsite.Stripes
+	st.OffsiteOnly, st.Tiers = data.Offsite.Stripes, data.Tiers
 	st.RepairLeft = h.repair.left(m.Degraded).Seconds()
 	for _, s := range m.Sessions {
 		st.Sessions = append(st.Sessions, s.Name)
@@ -367,7 +367,7 @@ func (h *statusHandlers) own(ctx context.Context) (admin.Status, error) {
 	done := h.janitor.Counts()
 	st := admin.Status{
 		Version: h.version, Uptime: time.Since(h.started), Mount: h.mountPoint, Running: h.running(),
-		Repaired: done.Repaired, Compacted: done.Compacted, Packed: done.Packed, Swept: done.Swept,
+		Repaired: done.Repaired, Compacted: done.Compacted, Packed: done.Packed, Swept: done.Swept, Demoted: done.Demoted,
 		RSS: rss(), CPUIdle: h.disks.CPUIdle(), Goroutines: runtime.NumGoroutine(),
 		Data: admin.DataDir{
 			Path: datadir.Abs(h.data), Free: space.Free, Low: meta.Low(space), Flush: h.flushTime().Seconds(),

@@ -27,6 +27,8 @@ type Data struct {
 	RebuildWaits bool // for space; see protection.Budget
 	Shortfall    *protection.Shortfall
 	Costs        map[string]protection.Cost // of giving up each node that is down, by its ID
+
+	Tiers *admin.Tiers
 }
 
 // checkProtection reports readable data, and new data, that survives less than the target.

@@ -171,6 +171,7 @@ func (m *Collector) collectNode(ctx context.Context, out *scrape) error {
 	if st.Protection != nil {
 		collectProtection(st.Protection, out)
 	}
+	collectTiers(&st, out)
 	collectOffsite(&st, out)
 	for _, o := range st.Mounts {
 		if m.src.Leading() { // only the leader reports mounts
@@ -201,6 +202,19 @@ func collectProtection(p *admin.Protection, out *scrape) {
 	out.gauge(nodeBelow, float64(p.Below))
 	out.gauge(nodeToMove, float64(p.ToMove))
 	out.gauge(nodeStalled, oneIf(p.Stalled))
+}
+
+func collectTiers(st *admin.Status, out *scrape) {
+	t := st.Tiers
+	if t == nil || !t.InUse {
+		return
+	}
+	out.gauge(tierCapacity, float64(t.Fast.Capacity), "fast")
+	out.gauge(tierCapacity, float64(t.Bulk.Capacity), "bulk")
+	out.gauge(tierUsed, float64(t.Fast.Used), "fast")
+	out.gauge(tierUsed, float64(t.Bulk.Used), "bulk")
+	out.gauge(tierToMove, float64(t.ToMove))
+	out.counter(tierMoved, float64(st.Demoted))
 }
 
 func oneIf(is bool) float64 {

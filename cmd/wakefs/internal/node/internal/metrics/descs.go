@@ -60,10 +60,14 @@ var (
 		"How many disks, nodes or zones may fail at once without making more data unreadable.", "domain")
 	nodeTarget = desc("target_failures",
 		"How many disks, nodes or zones should be able to fail: the setting, as far as the hardware allows.", "domain")
-	nodeBelow   = desc("below_target_bytes", "Readable data that survives fewer failures than the target.")
-	nodeToMove  = desc("to_move_bytes", "Data that must be moved or rewritten to reach the target.")
-	nodeStalled = desc("protection_stalled", "1 if data cannot be brought to the target for lack of space.")
-	nodeSpace   = desc("space_bytes",
+	nodeBelow    = desc("below_target_bytes", "Readable data that survives fewer failures than the target.")
+	nodeToMove   = desc("to_move_bytes", "Data that must be moved or rewritten to reach the target.")
+	nodeStalled  = desc("protection_stalled", "1 if data cannot be brought to the target for lack of space.")
+	tierCapacity = desc("tier_capacity_bytes", "Data that the disks of a class hold, while tiers are in use.", "class")
+	tierUsed     = desc("tier_used_bytes", "Data on the disks of a class, while tiers are in use.", "class")
+	tierToMove   = desc("tier_to_move_bytes", "Data by which the fast disks are above their mark.")
+	tierMoved    = desc("tier_moved_bytes_total", "Data that this node has moved to the bulk disks, as the leader.")
+	nodeSpace    = desc("space_bytes",
 		"Data before parity, by what needs it: files, snapshots, history or garbage. Reported by the leader.", "use")
 	nodeRepaired = desc("repaired_stripes_total", "Stripes repaired by this node.")
 	mountSilent  = desc("mount_silent_seconds", "Time since a mount's last heartbeat. Reported by the leader.", "mount")
