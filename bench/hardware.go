@@ -53,8 +53,8 @@ func (b *bench) hardware(ctx context.Context) error {
 }
 
 // grow starts nodes with one disk each, until there are size of them. binary, unless it is empty,
-// replaces wakefs for them. It returns the running nodes even on error.
-func (b *bench) grow(ctx context.Context, nodes []*node, size int, name, binary string) ([]*node, error) {
+// replaces wakefs for them. They get the flags too. It returns the running nodes even on error.
+func (b *bench) grow(ctx context.Context, nodes []*node, size int, name, binary string, flags ...string) ([]*node, error) {
 	for i := len(nodes); i < size; i++ {
 		n, err := newNode(b.config, filepath.Join(b.dir, hardwareName, name+strconv.Itoa(i+1)))
 		if err != nil {
@@ -63,7 +63,7 @@ func (b *bench) grow(ctx context.Context, nodes []*node, size int, name, binary 
 		if n.listen, err = listenAddress(nil, i); err != nil {
 			return nodes, err
 		}
-		n.disks, n.more = 1, []string{"--listen", n.listen, "--workers", "4"}
+		n.disks, n.more = 1, append([]string{"--listen", n.listen, "--workers", "4"}, flags...)
 
 		if i > 0 {
 			token, err := nodes[0].ask(ctx, "token", "add", "--role", "node")
@@ -204,12 +204,18 @@ func (n *node) askJSON(ctx context.Context, into any, args ...string) error {
 	return json.Unmarshal(out, into)
 }
 
+// delayedBinary writes a script that runs wakefs under strace, which delays some system calls.
+func (b *bench) delayedBinary(name, calls string, delay time.Duration) (script string, err error) {
+	script = filepath.Join(b.dir, name)
+	text := fmt.Sprintf("#!/bin/sh\nexec strace -Dfqq --seccomp-bpf -o /dev/null -e trace=%s "+
+		"-e inject=%[1]s:delay_exit=%d %q \"$@\"\n", calls, delay.Microseconds(), b.node.binary)
+	return script, os.WriteFile(script, []byte(text), 0o755)
+}
+
 // slowNode measures a cluster whose first node, and so its first leader, has slow disks.
 func (b *bench) slowNode(ctx context.Context) (err error) {
-	script := filepath.Join(b.dir, hardwareName, "slow-wakefs")
-	text := fmt.Sprintf("#!/bin/sh\nexec strace -Dfqq --seccomp-bpf -o /dev/null -e trace=fdatasync "+
-		"-e inject=fdatasync:delay_exit=%d %q \"$@\"\n", slowSync.Microseconds(), b.node.binary)
-	if err := os.WriteFile(script, []byte(text), 0o755); err != nil {
+	script, err := b.delayedBinary("slow-wakefs", "fdatasync", slowSync)
+	if err != nil {
 		return err
 	}
 

@@ -138,7 +138,8 @@ func (b *bench) allSteps() []step {
 	}
 	return append(all, step{writersName, b.manyWriters}, step{floorName, b.floor}, step{copyName, b.copyTree},
 		step{clusterName, b.cluster}, step{remoteName, b.remoteMount}, step{networkName, b.network},
-		step{hardwareName, b.hardware}, step{mixedName, b.mixedLoad}, step{keeperName, b.keeperCost},
+		step{hardwareName, b.hardware}, step{tiersName, b.tiers},
+		step{mixedName, b.mixedLoad}, step{keeperName, b.keeperCost},
 		step{idleCostName, b.idleCost}, step{workCostName, b.workCost},
 		step{untarCostName, b.untarCost}, step{leaderCostName, b.leaderCost},
 		step{latencyName, b.latency}, step{invocationsName, b.invocations}, step{drainName, b.drain},

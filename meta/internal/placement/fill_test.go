@@ -18,7 +18,8 @@ const sizeUnit = 1 << 30
 // fill simulates clients and a leader that write to empty disks of the given sizes, by node, until
 // writes keep failing. It returns the bytes that were promised at first, those written, and those
 // of them in the widest scheme. The nodes' CPUs are unequally busy, so their scores differ.
-func fill(t *testing.T, rng *rand.Rand, setting fs.Protection, sizes [][]uint64) (promised, written, widest uint64) {
+// With mixed, the disks get random classes.
+func fill(t *testing.T, rng *rand.Rand, setting fs.Protection, sizes [][]uint64, mixed bool) (promised, written, widest uint64) {
 	t.Helper()
 	w := newModel(t, rng, false)
 	w.m.Protection, w.zones = setting, 3
@@ -30,6 +31,9 @@ func fill(t *testing.T, rng *rand.Rand, setting fs.Protection, sizes [][]uint64)
 			id := fs.ServerID(len(disks) + 1)
 			disks = append(disks, fs.ServerStatus{ID: id, Capacity: size * sizeUnit, Free: size * sizeUnit, CPUIdle: idle})
 		}
+	}
+	if mixed {
+		w.drawClasses()
 	}
 	w.placer.observe(disks, false)
 	_, promised = w.placer.Space(&w.m, unadjusted)
@@ -54,6 +58,7 @@ func fill(t *testing.T, rng *rand.Rand, setting fs.Protection, sizes [][]uint64)
 			}
 			for _, id := range pg.Members {
 				disks[id-1].Free -= shard
+				disks[id-1].LiveBytes += shard
 			}
 			written += fs.MaxStripe
 			byWidth[pg.Scheme.K] += fs.MaxStripe
@@ -70,7 +75,7 @@ func fill(t *testing.T, rng *rand.Rand, setting fs.Protection, sizes [][]uint64)
 // worst about what the widest scheme leaves over, so only narrower ones may get beyond it.
 func checkPromise(t *testing.T, rng *rand.Rand, setting fs.Protection, sizes [][]uint64) (promised uint64, share float64) {
 	t.Helper()
-	promised, written, widest := fill(t, rng, setting, sizes)
+	promised, written, widest := fill(t, rng, setting, sizes, false)
 	share = float64(written) / float64(promised)
 	if share < 0.97 || widest > promised {
 		t.Errorf("%v on disks of %v: %.2f were called free, and %.2f written, %.2f of them in the widest scheme",

@@ -137,6 +137,7 @@ func (s *site) put(stripes int) (taken int) {
 func (s *site) fill(stripes int) (taken int) {
 	for refused := 0; taken < stripes && refused < 2; refused++ {
 		s.tick(time.Second)
+		s.demote()
 		if n := s.put(min(stripes-taken, 32)); n > 0 {
 			taken, refused = taken+n, -1
 		}
@@ -208,6 +209,7 @@ func TestUnequalClustersKeepWriting(t *testing.T) {
 				sizes[i] = []uint64{1 + rng.Uint64N(10)}
 			}
 			s := newSite(t, rng, sizes)
+			s.drawClasses()
 			s.report()
 			capacity, _ := s.placer.Space(&s.m, unadjusted)
 			percent := max(rng.Uint64N(91), rng.Uint64N(91))

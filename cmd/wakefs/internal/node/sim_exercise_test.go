@@ -29,9 +29,15 @@ func runExercise(t *testing.T, nodes [][]int64, steps func(*exercise)) {
 
 // exercise implements runExercise.
 func (s *simulation) exercise(nodes [][]int64, steps func(*exercise)) {
+	s.keepsHistory = false // automatic snapshots would change the metadata
+	s.exerciseAsSet(nodes, steps)
+}
+
+// exerciseAsSet is exercise with or without history, as keepsHistory says.
+func (s *simulation) exerciseAsSet(nodes [][]int64, steps func(*exercise)) {
 	defer s.spawn(s.watchdog)()
-	// Automatic snapshots, and scores that follow the real CPUs, would change the metadata.
-	s.keepsHistory, s.offsite = false, nil
+	s.offsite = nil
+	// Scores that follow the real CPUs would change the metadata.
 	s.tuneChunks = func(o *chunks.Options) { o.CPUIdle = nil }
 	c := &exercise{operator: operator{s, s.rng}}
 	for _, sizes := range nodes {
@@ -71,9 +77,10 @@ func numberedFile(i, size int) (name string, content []byte) {
 	return fmt.Sprint("/file", i), bytes.Repeat([]byte{byte(i + 1)}, size)
 }
 
-func (c *exercise) writeFile(size int) error {
+func (c *exercise) writeFile(size int) error { return c.writeFileOn(c.first(), size) }
+
+func (c *exercise) writeFileOn(p *process, size int) error {
 	defer c.expect("a file is written")()
-	p := c.first()
 	name, content := numberedFile(len(c.written), size)
 	err := p.files.WriteFile(p.ctx, &fs.Cred{}, name, content, 0o666)
 	if err == nil {

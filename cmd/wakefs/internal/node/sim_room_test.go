@@ -13,9 +13,10 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// TestUnequalNodes fills a random cluster, stops each node in turn, and removes each in turn as
-// lost. Writes must continue, unless the status has warned. Package placement has the same property
-// for many more clusters, without real nodes. WAKEFS_CLUSTERS sets the number of seeds.
+// TestUnequalNodes fills a random cluster with random classes of disks, stops each node in turn,
+// and removes each in turn as lost. Writes must continue, unless the status has warned. Package
+// placement has the same property for many more clusters, without real nodes. WAKEFS_CLUSTERS sets
+// the number of seeds.
 func TestUnequalNodes(t *testing.T) {
 	simulateSeeds(t, 1, 2, "WAKEFS_CLUSTERS", "test-sim", func(s *simulation) {
 		const unit = 12 // MiB
@@ -27,6 +28,7 @@ func TestUnequalNodes(t *testing.T) {
 		s.logf("nodes of %v MiB are filled to %d %%", sizes, percent)
 
 		s.exercise(sizes, func(c *exercise) {
+			c.drawClasses()
 			c.fillTo(percent)
 			st, _ := ask[admin.Status](c.operator, "status", struct{}{})
 			s.logf("the status has %q", st.Attention)

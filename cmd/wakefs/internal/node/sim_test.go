@@ -104,6 +104,7 @@ type simulation struct {
 	tuneChunks   func(*chunks.Options)
 	brokeDisk    bool // the operator has destroyed a disk that was in use
 	keepsHistory bool
+	mixesClasses bool // the first disks are fast or bulk at random
 	archivist    *archivist
 	overwriter   *overwriter
 	offsite      *offsiteKeeper // nil without an off-site copy
@@ -158,6 +159,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 		s.longestFault = 3 * time.Minute
 	}
 	s.keepsHistory = seed%4 != 0
+	s.mixesClasses = seed%5 >= 3
 	s.workload.init()
 	if hasOffsiteCopy(seed) {
 		s.offsite = newOffsiteKeeper(s, seed)
@@ -183,6 +185,9 @@ func (s *simulation) run() {
 	users, status, faults, chores := s.rng.Uint64(), s.rng.Uint64(), split(s.rng), split(s.rng)
 	stopWatchdog := s.spawn(s.watchdog)
 	s.bootstrap()
+	if s.mixesClasses {
+		operator{s, rand.New(rand.NewPCG(users, status))}.drawClasses()
+	}
 	s.prepareFiles()
 	stopUsers := s.spawn(s.runUsers(users))
 	stopArchivist := s.spawn(s.runArchivist(users))
