@@ -90,7 +90,7 @@ func TestClassesOfRealDevices(t *testing.T) {
 	n.ok("disk", "add", ssd2)
 	expect("fast", "bulk", "bulk", "fast")
 	n.awaitNewFilesOn([]string{ssd1, ssd2}, []string{hard1, hard2})
-	n.says(exitOK, []string{"status"}, "fast 0 % of", "bulk 0 % of")
+	n.says(exitOK, []string{"status"}, "tiers       fast ", ", bulk 0 % of")
 	if _, body := n.get("/metrics"); !strings.Contains(body, `wakefs_tier_used_bytes{class="bulk"}`) {
 		t.Error("the metrics lack the tiers")
 	}
@@ -106,7 +106,7 @@ func TestClassesOfRealDevices(t *testing.T) {
 	n.flags = append(n.flags, "--disk-class", "fast")
 	n.start()
 	expect("fast", "fast", "fast", "fast")
-	n.says(exitFailure, []string{"disk", "class", hard1, "bulk"}, "--disk-class fast")
+	n.says(exitFailed, []string{"disk", "class", hard1, "bulk"}, "--disk-class fast")
 	if out := n.ok("status"); strings.Contains(out, "\ntiers") {
 		t.Errorf("one class has tiers:\n%s", out)
 	}

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -38,6 +39,7 @@ func TestUpgradeToTiers(t *testing.T) {
 		t.Fatalf("the release has stored a file on %d fast disks and no bulk disk", on[0])
 	}
 
+	succeed(t, os.MkdirAll(client.path("in/tally"), 0o755))
 	writers := map[*testNode]*steadyWriter{}
 	for i, n := range append([]*testNode{client}, c...) {
 		writers[n] = &steadyWriter{n: n, prefix: fmt.Sprintf("w%d-", i)}
@@ -54,7 +56,7 @@ func TestUpgradeToTiers(t *testing.T) {
 			w.awaitProgress()
 		}
 		if i == 0 && n.leader(c...) != n {
-			n.says(exitFailure, []string{"disk", "class", fast[slices.Index(c, n)], "fast"}, "upgrade all nodes first")
+			n.says(exitFailed, []string{"disk", "class", fast[slices.Index(c, n)], "fast"}, "upgrade all nodes first")
 		}
 	}
 
@@ -63,6 +65,11 @@ func TestUpgradeToTiers(t *testing.T) {
 	}
 	for _, w := range writers {
 		w.stop()
+		for _, name := range w.names {
+			if b, err := os.ReadFile(c[0].path("in/tally", name)); err != nil || string(b) != block(name) {
+				t.Errorf("%s has %d bytes: %v", name, len(b), err)
+			}
+		}
 	}
 	for n := range writers {
 		n.readBlocks(files)

@@ -105,20 +105,24 @@ func (c *exercise) classesOfFiles() (letters []byte) {
 	return letters
 }
 
-// awaitRest waits until the status has nothing to move, and checks that nothing moves afterwards,
-// although all files are read.
+// awaitRest waits until the status has nothing to move, and checks that nothing moves afterwards.
 func (c *exercise) awaitRest() {
 	c.until("nothing is left to move", func() error {
 		st, _ := ask[admin.Status](c.operator, "status", struct{}{})
-		if t := st.Tiers; !st.Healthy || t == nil || !t.InUse || t.ToMove > 0 && t.Paused != admin.TiersBulkFull {
+		if t := st.Tiers; !st.Healthy || t == nil || !t.InUse || t.ToMove > 0 {
 			return fmt.Errorf("the status has %+v and %q", t, st.Problems)
 		}
 		return nil
 	})
-	time.Sleep(2 * time.Minute) // until the janitors have compacted what they want to
+	c.checkIdle()
+}
+
+// checkIdle checks that no stripe moves, although all files are read.
+func (c *exercise) checkIdle() {
+	time.Sleep(75 * time.Second) // until the janitors have compacted what they want to
 	before := c.liveNow()
 	c.readFiles()
-	time.Sleep(time.Minute)
+	time.Sleep(30 * time.Second)
 	if after := c.liveNow(); !maps.Equal(before, after) {
 		c.fatalf("an idle cluster has changed its stripes from %v to %v", before, after)
 	}
@@ -187,7 +191,11 @@ func TestTiersTakeWhatDfPromises(t *testing.T) {
 				time.Sleep(100 * time.Millisecond)
 			}
 			c.logf("df promised %d MiB, and the files are on %s", space.Free>>20, c.classesOfFiles())
-			c.awaitRest()
+			c.checkIdle()
+
+			for _, x := range c.nodes() { // the fast disks are full, until their data can move again
+				c.plug(x, newDisk(c.rng, 90))
+			}
 		})
 	})
 }
