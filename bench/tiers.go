@@ -70,7 +70,7 @@ func (b *bench) tiers(ctx context.Context) (err error) {
 				if err != nil {
 					return err
 				}
-				writes[side], reads[side] = append(writes[side], write.Seconds()), append(reads[side], read.Seconds())
+				writes[side], reads[side] = append(writes[side], write), append(reads[side], read)
 			}
 		}
 		b.put(sample{tieredWrite, 100 * median(writes[1]) / median(writes[0])},
@@ -89,8 +89,8 @@ func (b *bench) growFast(ctx context.Context, name string) ([]*node, error) {
 	return nodes, err
 }
 
-// writeAndRead times the write of a new file, and then its read past the mount's page cache.
-func writeAndRead(dir string) (write, read time.Duration, err error) {
+// writeAndRead returns the seconds to write a new file, and to read it past the page cache.
+func writeAndRead(dir string) (write, read float64, err error) {
 	content, got := make([]byte, stripedSize), make([]byte, stripedSize)
 	_, _ = rand.Read(content) // never fails
 	path := dir + "/" + rand.Text()
