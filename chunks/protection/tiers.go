@@ -24,8 +24,8 @@ type Lack struct {
 type Classes struct {
 	Mixed bool   // both classes occur
 	Lacks []Lack // empty unless Mixed
-	// Unknown counts the disks without a class. Their nodes have yet to be upgraded, and taking them
-	// for either class would move the data of a cluster whose disks are all alike.
+	// Unknown counts the disks without a class. Their nodes have yet to be upgraded, and taking
+	// them for either class would move the data of a cluster whose disks are all alike.
 	Unknown int
 }
 

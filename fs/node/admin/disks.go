@@ -29,8 +29,8 @@ type (
 		Class string `json:"class,omitempty"`
 	}
 	// DiskRequest is the request of "disk.show", "disk.add", "disk.class", "disk.erase",
-	// "disk.remove" and "disk.replace". The last two return at once, and the node finishes by itself:
-	// "disk.show" then reports DiskRemoved.
+	// "disk.remove" and "disk.replace". The last two return at once, and the node finishes by
+	// itself: "disk.show" then reports DiskRemoved.
 	DiskRequest struct {
 		// Disk is the ID of any disk, or the absolute path of one on the node that is asked.
 		Disk string `json:"disk,omitempty"`

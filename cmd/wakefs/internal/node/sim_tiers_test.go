@@ -156,7 +156,7 @@ func TestOldestDataMovesToBulkDisks(t *testing.T) {
 			if !slices.IsSorted(letters) || slices.Contains(letters, 'm') {
 				c.fatalf("the oldest files are not the ones on the bulk disks")
 			}
-			// A file has three shards of half a megabyte. The snapshot must keep none of the others.
+			// A file has three shards of half a megabyte. The snapshot must keep no others there.
 			percent := 100 * 3 * len(c.shardsIn(fastBay)) / 2 / (3 * fast)
 			if onFast := len(letters) - slices.Index(letters, 'f'); onFast != len(c.shardsIn(fastBay)) || percent < 40 || percent > 60 {
 				c.fatalf("%d files and %d stripes take %d %% of the fast disks", onFast, len(c.shardsIn(fastBay)), percent)
