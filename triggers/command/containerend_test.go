@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"sync"
 	"testing"
+	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -45,9 +47,25 @@ var endings = []struct{ name, user, script, result, failure string }{
 	{name: "a wrapper with wait", script: `(self act serve unix @s >r & wait; echo more >>r) & ready`, result: "listening\n"},
 	{name: "a filter of a server", script: `self act serve unix @s | tac >r & ready`, result: "listening\n"},
 	{name: "a server's job", script: `self act serve unix @s 'sleep 1; echo late >r' & ready`, result: "late\n"},
-	{name: "a late client", script: `self act serve unix @s & ready; (sleep 1; self act ask @s >r) &`, result: "response\n"},
+	{name: "a late client", script: `self act serve unix @s & ready; (sleep 1; self act ask unix @s >r) &`, result: "response\n"},
 	{name: "a job that listens and sleeps", script: `self act doze >r & ready`, result: "late\n"},
 
+	{name: "a server's launcher", script: `self act launch 1000s 'exec self act serve tcp 127.0.0.1:80' >r & ready`, result: "listening\nended\n"},
+	{name: "a server's helpers", script: `self act lead tcp 127.0.0.1:80 >r & ready`, result: "ended\nended\n"},
+	{name: "a client of a slow server", script: `self act delay unix @s & ready; self act ask unix @s >r &`, result: "response\n"},
+	{
+		name:   "a client below a server",
+		script: `self act delay unix @s & ready; self act serve unix @t 'exec self act ask unix @s >r' & ready`, result: "response\n",
+	},
+	{
+		name:   "a client of a port below a server",
+		script: `self act delay tcp 127.0.0.1:80 & ready; self act serve unix @t 'exec self act ask tcp 127.0.0.1:80 >r' & ready`,
+		result: "response\n",
+	},
+
+	{name: "a launcher with a near timer", script: `self act launch 1s 'exec self act serve tcp 127.0.0.1:80' & ready`, failure: `"self"`},
+	{name: "a launcher without a port", script: `self act launch 1000s 'exec self act serve unix @s' & ready`, failure: `"self"`},
+	{name: "helpers without a port", script: `self act lead unix @s & ready`, failure: `"self"`},
 	{name: "a job that sleeps long", script: `exec >r; echo one; (sleep 1000; echo two) &`, failure: "end the script with `wait`"},
 	{name: "a watchdog", script: `(sleep 600; kill $$) & echo whole >r`, failure: "or kill the job there"},
 	{name: "a reader without an end", script: `mkfifo /tmp/f; tac <>/tmp/f >r &`, failure: `"tac"`},
@@ -79,8 +97,9 @@ func testEnd(t *testing.T, c *containerWorld) {
 
 func init() {
 	actions["serve"], actions["doze"] = serve, doze
+	actions["delay"], actions["launch"], actions["lead"], actions["help"] = delay, launch, lead, help
 	actions["ask"] = func(a []string) error {
-		server, err := net.Dial("unix", a[0])
+		server, err := net.Dial(a[0], a[1])
 		if err != nil {
 			return err
 		}
@@ -122,4 +141,82 @@ func doze([]string) error {
 	for rest := (unix.Timespec{Sec: 1}); unix.Nanosleep(&rest, &rest) == unix.EINTR; {
 	}
 	return second(fmt.Println("late"))
+}
+
+// delay is an action, a server that looks idle before it responds.
+func delay(a []string) error {
+	l, err := net.Listen(a[0], a[1])
+	if err != nil {
+		return err
+	}
+
+	for err = sayReady(); err == nil; {
+		var client net.Conn
+		if client, err = l.Accept(); err == nil {
+			time.Sleep(2 * time.Second)
+			err = errors.Join(second(fmt.Fprintln(client, "response")), client.Close())
+		}
+	}
+	return err
+}
+
+// launch is an action, which runs a script. As in LibreOffice's launcher, one thread waits for the
+// script, and another waits with a timeout, again and again.
+func launch(a []string) error {
+	period, err := time.ParseDuration(a[0])
+	if err != nil {
+		return err
+	}
+	go func() {
+		var word uint32
+		for timeout := unix.NsecToTimespec(int64(period)); ; {
+			_, _, _ = unix.Syscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(&word)), 0, 0, uintptr(unsafe.Pointer(&timeout)), 0, 0)
+		}
+	}()
+
+	script := exec.Command("sh", "-c", a[1])
+	script.Stdout = os.Stdout
+	if err := script.Run(); !errors.As(err, new(*exec.ExitError)) {
+		return fmt.Errorf("the script was not killed: %v", err)
+	}
+	return second(fmt.Println("ended"))
+}
+
+// lead is an action, a server with a helper that has a helper, as Chromium's crash handler does.
+func lead(a []string) error {
+	l, err := net.Listen(a[0], a[1])
+	if err := errors.Join(err, detach("self act help again")); err != nil {
+		return err
+	}
+	return second(l.Accept())
+}
+
+// help is an action, which ends when the other end of its socket pair is closed.
+func help(a []string) error {
+	next := sayReady
+	if len(a) > 0 {
+		next = func() error { return detach("self act help") }
+	}
+	if err := next(); err != nil {
+		return err
+	}
+	return errors.Join(second(io.Copy(io.Discard, os.NewFile(3, "pair"))), second(fmt.Println("ended")))
+}
+
+// detach starts a command that is not a child, with one end of a socket pair as its descriptor 3.
+func detach(command string) error {
+	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	theirs := os.NewFile(uintptr(pair[1]), "pair")
+	defer theirs.Close()
+
+	if err := unix.Bind(pair[0], &unix.SockaddrUnix{}); err != nil { // the kernel chooses a name
+		return err
+	}
+
+	starter := exec.Command("sh", "-c", command+" &")
+	starter.Stdout, starter.ExtraFiles = os.Stdout, []*os.File{theirs}
+	return starter.Run()
 }

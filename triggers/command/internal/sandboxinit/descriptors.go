@@ -8,46 +8,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"golang.org/x/sys/unix"
 )
 
-// This file reads what the processes of a container have open.
-
-// findListeners returns the directories in /proc of the processes that have a listening socket.
-func findListeners() map[string]bool {
-	sockets := sync.OnceValue(listeningSockets) // slow: the kernel walks the machine's TCP table
-	listeners := map[string]bool{}
-	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/*") // the pattern is valid
-	for _, descriptor := range descriptors {
-		target, _ := os.Readlink(descriptor) // it may have been closed
-		if strings.HasPrefix(target, "socket:") && sockets()[target] {
-			listeners[path.Dir(path.Dir(descriptor))] = true
-		}
-	}
-	return listeners
-}
-
-// listeningSockets returns the container's, as the targets of links in /proc/PID/fd.
-func listeningSockets() map[string]bool {
-	const tcpListen, unixAccepts = "0A", "00010000" // TCP_LISTEN and __SO_ACCEPTCON
-	tables := []struct {
-		name, state string // the fourth column has the state
-		inode       int
-	}{{"tcp", tcpListen, 9}, {"tcp6", tcpListen, 9}, {"unix", unixAccepts, 6}}
-
-	sockets := map[string]bool{}
-	for _, table := range tables {
-		text, _ := os.ReadFile("/proc/net/" + table.name) // the kernel may lack IPv6
-		for line := range strings.Lines(string(text)) {
-			if columns := strings.Fields(line); len(columns) > table.inode && columns[3] == table.state {
-				sockets["socket:["+columns[table.inode]+"]"] = true
-			}
-		}
-	}
-	return sockets
-}
+// This file reads which files the processes of a container have open.
 
 // An openFile is a regular file that a process has open, as in proc_pid_fdinfo(5).
 type openFile struct {

@@ -8,7 +8,8 @@
 //   - image.go, container*.go: a container; oneuser.go: one that lacks a range of IDs
 //   - confine.go, seccomp*.go: dropping its privileges; chown.go: owners in a user namespace
 //   - supervisor.go: the system calls that it answers; memory.go: the budget in sysinfo(2)
-//   - processes.go, threads.go, descriptors.go: what /proc says; servers.go: which are servers
+//   - processes.go, threads.go, descriptors.go, sockets.go: what the kernel says about processes
+//   - servers.go: which processes of a container are idle servers
 //   - watched.go: the mounts by which the node notices refused writes and missing programs
 //   - residue.go: the check between two jobs; warm.go, warm.py: forking Python
 package sandboxinit

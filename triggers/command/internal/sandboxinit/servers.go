@@ -11,21 +11,35 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file tells the idle servers among a container's leftovers from its jobs, by what /proc
-// says. A process that cannot be shown to be a server is a job.
+// This file tells the idle servers among a container's leftovers from its jobs, by what the kernel
+// says. A process that cannot be shown to be a server, or to wait for another process, is a job.
 //
-// A server has a listening socket, or descends from a process that has one. It is idle if none of
-// its threads is busy or sleeps, and it has no result open. A parent that only waits for servers
-// counts as a server. So do `sleep` and `tail -f` where they keep a container alive: the kernel
-// shows nothing that tells those from a job, but what the two programs do is known.
+// A server has a listening socket, or descends from a process that has one and is not a client. It
+// is idle if none of its threads is busy or sleeps, and it has no result open. A parent that only
+// waits for servers counts as a server. So do `sleep` and `tail -f` where they keep a container
+// alive: the kernel shows nothing that tells those from a job, but what the two programs do is
+// known.
+//
+// The launcher and the helpers of a server with a TCP port are passive: they are not killed, and
+// must end once the server has. A Unix socket is not enough for that. LibreOffice and Chromium also
+// have one while they convert a file, and then those processes keep the conversion alive.
+
+// A role says what happens to a leftover.
+type role int
+
+const (
+	job     role = iota // it must end by itself, and the servers stay meanwhile
+	server              // it is killed
+	passive             // it must end by itself, but may wait until the servers are killed
+)
 
 // A leftover is a process of a container that has outlived the command.
 type leftover struct {
 	process
+	sockets
 	args     []string
 	threads  map[string]thread // by their directories in /proc
-	listens  bool
-	result   string // see openResult
+	result   string            // see openResult
 	children leftovers
 }
 
@@ -33,7 +47,6 @@ type leftovers []*leftover
 
 // lookAtLeftovers skips the processes that have ended.
 func lookAtLeftovers(view uint64) (left leftovers) {
-	listeners := findListeners()
 	for _, dir := range leftoverDirs() {
 		p, ok := readProcess(dir + "/stat")
 		threads := readThreads(dir)
@@ -43,7 +56,8 @@ func lookAtLeftovers(view uint64) (left leftovers) {
 
 		args, _ := os.ReadFile(dir + "/cmdline") // without them it is a job
 		left = append(left, &leftover{
-			process: p, args: strings.Split(string(args), "\x00"), threads: threads, listens: listeners[dir], result: openResult(p.id, view),
+			process: p, sockets: readSockets(p.id), args: strings.Split(string(args), "\x00"), threads: threads,
+			result: openResult(p.id, view),
 		})
 	}
 
@@ -75,50 +89,74 @@ func (l leftovers) isUnchanged() bool {
 	return maps.Equal(before, now)
 }
 
-// divide returns the idle servers and the jobs. The remaining processes cannot go on before one of
-// those does: they wait for a child, or read a pipe.
+// divide returns the idle servers and the jobs. The remaining processes are passive.
 func (l leftovers) divide() (servers, jobs leftovers) {
-	seen := map[*leftover]bool{}
-	var visit func(p *leftover, isBelowServer bool) (isServer bool)
-	visit = func(p *leftover, isBelowServer bool) bool {
-		seen[p] = true
+	roles, helpers := map[*leftover]role{}, l.helpers()
+	var visit func(p *leftover, isBelowServer bool)
+	visit = func(p *leftover, isBelowServer bool) {
 		hasOnlyServers := true
 		for _, child := range p.children {
-			hasOnlyServers = visit(child, isBelowServer || p.listens) && hasOnlyServers
+			visit(child, isBelowServer || p.listens)
+			hasOnlyServers = hasOnlyServers && roles[child] == server
 		}
-
-		isIdle := !p.has(busy) && !p.has(sleeping) && !p.has(writing)
-		isPassive := isIdle && !p.listens && !p.has(awaitingEvent)
-		isServer := false
-		switch {
-		case p.writesNoFile():
-			isServer = p.isKeepAlive()
-			isPassive = p.has(readingPipe)
-		case isPassive && p.has(readingPipe):
-		case isPassive:
-			isServer = hasOnlyServers && p.result == "" && (isBelowServer || len(p.children) > 0)
-			isPassive = !hasOnlyServers
-		case p.listens || isBelowServer:
-			isServer = isIdle && p.result == ""
-		}
-
-		if isServer {
-			servers = append(servers, p)
-		} else if !isPassive {
-			jobs = append(jobs, p)
-		}
-		return isServer
+		roles[p] = p.role(isBelowServer, hasOnlyServers, helpers[p.id])
 	}
-
 	for _, p := range l.childrenOf(1) {
 		visit(p, false)
 	}
+
 	for _, p := range l {
-		if !seen[p] { // its parent ended during the look
+		switch roles[p] {
+		case server:
+			servers = append(servers, p)
+		case job: // also if its parent ended during the look
 			jobs = append(jobs, p)
 		}
 	}
 	return servers, jobs
+}
+
+// role judges one process. hasOnlyServers is about its children, if it has any.
+func (p *leftover) role(isBelowServer, hasOnlyServers, isHelper bool) role {
+	switch {
+	case p.writesNoFile() && p.isKeepAlive():
+		return server
+	case p.writesNoFile() && !p.has(readingPipe), p.has(busy), p.has(sleeping), p.has(writing):
+		return job
+	}
+
+	awaitsProcess := !p.listens && !p.has(awaitingEvent) && !p.has(awaitingLong)
+	isWrapper := awaitsProcess && len(p.children) > 0
+	isLauncher := !p.has(awaitingEvent) && slices.ContainsFunc(p.children, func(c *leftover) bool { return c.hasPort })
+	switch {
+	case awaitsProcess && (p.has(readingPipe) || !hasOnlyServers):
+		return passive
+	case p.isClient && !p.listens && !awaitsProcess:
+		return job
+	case p.listens || isBelowServer || isWrapper:
+		if p.result != "" {
+			return job
+		}
+		return server
+	case isLauncher || isHelper:
+		return passive
+	}
+	return job
+}
+
+// helpers returns the IDs of the processes that have a TCP port, or a socket pair that one of those
+// processes has made. Such a pair ties a detached process to its server.
+func (l leftovers) helpers() map[int]bool {
+	ids := map[int]bool{}
+	for known := -1; known < len(ids); {
+		known = len(ids)
+		for _, p := range l {
+			if p.hasPort || slices.ContainsFunc(p.pairMakers, func(maker int) bool { return ids[maker] }) {
+				ids[p.id] = true
+			}
+		}
+	}
+	return ids
 }
 
 func (p *leftover) has(a activity) bool {

@@ -1,10 +1,13 @@
 package sandboxinit
 
 import (
+	"encoding/binary"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -18,6 +21,7 @@ const (
 	writing                       // it waits until its output is read
 	readingPipe                   // it waits for input from another process
 	awaitingOther                 // it waits for a child or a thread, without a timeout
+	awaitingLong                  // it waits for a thread, with a timeout beyond jobGrace
 	awaitingEvent                 // any other wait, such as in accept(2) or poll(2)
 )
 
@@ -80,6 +84,8 @@ func readWait(processDir, dir string) activity {
 	case unix.SYS_FUTEX:
 		if timeout := args[3]; timeout == 0 {
 			return awaitingOther
+		} else if futexTimeout(dir, args[1], timeout) > jobGrace {
+			return awaitingLong
 		}
 	case unix.SYS_RT_SIGSUSPEND: // a shell's `wait`, but also timeout(1), which has a timer
 		if timers, err := os.ReadFile(processDir + "/timers"); err == nil && len(timers) == 0 {
@@ -88,4 +94,28 @@ func readWait(processDir, dir string) activity {
 		return sleeping
 	}
 	return awaitingEvent
+}
+
+// futexTimeout reads the timeout of futex(2) from a thread's memory. It returns 0 if it cannot.
+func futexTimeout(dir string, operation, address uint64) time.Duration {
+	memory, err := os.Open(dir + "/mem")
+	if err != nil {
+		return 0
+	}
+	defer memory.Close()
+
+	var timeout, now unix.Timespec
+	if binary.Read(io.NewSectionReader(memory, int64(address), int64(binary.Size(timeout))), binary.NativeEndian, &timeout) != nil {
+		return 0
+	}
+
+	const command, wait, realtime = 0x7f, 0, 0x100 // only FUTEX_WAIT has a relative timeout
+	if operation&command != wait {
+		clock := int32(unix.CLOCK_MONOTONIC)
+		if operation&realtime != 0 {
+			clock = unix.CLOCK_REALTIME
+		}
+		_ = unix.ClockGettime(clock, &now) // the clock is valid
+	}
+	return time.Unix(timeout.Unix()).Sub(time.Unix(now.Unix()))
 }
