@@ -73,8 +73,9 @@ func (a *attempt) handledEvents(ctx context.Context, addsUp bool) (ids []fs.Invo
 	return ids, reason, nil
 }
 
-// judgeOverlap is for a run that is ready to commit, and may have added old bytes again. It runs the
-// function once more on top of those changes, without the network, and discards that second run.
+// judgeOverlap is for a run that is ready to commit, and may have added old bytes again. It runs
+// the function once more on top of those changes, without the network, and discards that second
+// run.
 func (a *attempt) judgeOverlap(ctx context.Context) CallEnd {
 	h, f := a.host, &a.facts
 	if h.KeepsItsInputs() {

@@ -97,7 +97,7 @@ func TestFolderWithALateFileIsNotBookedAgain(t *testing.T) {
 	n.deployNamed("afterjoin", "//wake:on ready /joins/*", rewritesTable)
 
 	n.eachThenWait("mkdir -p in/d; echo notes >in/d/readme; printf a >in/d/a.csv; date >in/d/done")
-	n.eachThenWait("printf A >in/d/a.csv; date >in/d/done") // a new delivery beside a file that no call reads
+	n.eachThenWait("printf A >in/d/a.csv; date >in/d/done") // no call reads the old readme
 	n.script("printf b >mnt/in/d/b.csv; date >mnt/in/d/done")
 	n.awaitFunctions(true)
 	for table, content := range map[string]string{"rewrites": "aA", "afterjoin": "aA", "replaces": "Ab"} {

@@ -123,8 +123,8 @@ func (t *txn) unmarkRenamed(op *fs.Rename, n *inode) error {
 	return err
 }
 
-// markCopy marks dst if a client has made it a copy of an unfinished file, which is how an S3 client
-// moves a file. The arrival follows when the copy is closed or gets its name.
+// markCopy marks dst if a client has made it a copy of an unfinished file, which is how an S3
+// client moves a file. The arrival follows when the copy is closed or gets its name.
 func (t *txn) markCopy(op *fs.Clone, src, dst *inode) error {
 	isWholeCopy := op.SrcOff == op.DstOff && op.SrcOff+op.Len == src.Size && dst.Size == src.Size
 	if !isWholeCopy || op.Src.IsPast() || len(t.tx.Chain) > 0 {

@@ -80,7 +80,7 @@ const (
 	markEmpty                          // the file had no bytes
 	markReturned                       // an undo or a move has brought the content, or a part, again
 	markGrown                          // the original of this copy had grown since its call
-	markUnfed                          // no result of the call has woken a function that may consume it
+	markUnfed                          // its results have woken no function that may consume them
 )
 
 // marksOfEffect are those that the entries of a call's parts and copies have too.

@@ -52,7 +52,8 @@ func (t *txn) findInputs() error {
 }
 
 func (t *txn) findInput(ack *fs.Ack, inv *fs.Invocation) (err error) {
-	if err := orElse(t.findParts(ack, inv), t.noteOverlap(inv)); err != nil || ack.Step > 0 { // a step may have moved it
+	err = orElse(t.findParts(ack, inv), t.noteOverlap(inv))
+	if err != nil || ack.Step > 0 { // a step may have moved it
 		return err
 	}
 

@@ -203,7 +203,8 @@ func (ev *txEvents) isUnusedPart(w *subscriber, s *stats, n *inode, p string, fo
 }
 
 // lostMates returns an arrival for each announced part of a head that no file has any more, or that
-// a client has moved. If the head has left too, its own letter stands for the parts that have moved.
+// a client has moved. If the head has left too, its own letter stands for the parts that have
+// moved.
 func (t *txn) lostMates(head *fs.Invocation) (list []fs.Invocation, err error) {
 	mates, err := matesOf(head)
 	if err != nil || len(mates) == 0 {

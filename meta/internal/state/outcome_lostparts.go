@@ -148,7 +148,8 @@ func (ev *txEvents) headsOfPart(w *subscriber, p string) (heads []string, err er
 	return heads, nil
 }
 
-// mayBePart reports whether a path lies where a file can belong to a unit, now or with a later head.
+// mayBePart reports whether a path lies where a file can belong to a unit, now or with a later
+// head.
 func (w *subscriber) mayBePart(p string) bool {
 	folder, _ := w.quietFolderOf(p)
 	return folder != "" || (w.hasParts() && len(w.headFoldersAbove(p)) > 0)

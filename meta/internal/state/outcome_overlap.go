@@ -9,8 +9,8 @@ import (
 
 // A file that is appended to, or a folder that gets a late file, arrives with bytes that an earlier
 // call has had. It needs a call for its new bytes, and only that call shows whether the function
-// adds the old ones again. This file finds the old bytes for the runner (fs.Repetition.Overlap), and
-// tells later stages if a converter has had them again (fs.Ancestor.Overlaps).
+// adds the old ones again. This file finds the old bytes for the runner (fs.Repetition.Overlap),
+// and tells later stages if a converter has had them again (fs.Ancestor.Overlaps).
 
 // hasBeginningOf reports whether a call of a ledger has had an earlier version of n, to which bytes
 // have only been added. The record of that call must have the marks in required.
@@ -80,8 +80,8 @@ func (w *subscriber) oldBytes(r kv.Reader, id ledgerID, e *fs.Event, n *inode, l
 	return old, err
 }
 
-// mayOverlap reports whether an arrival is a delivery. A function gets old bytes anyway if it follows
-// names, or if a schedule passes over its files.
+// mayOverlap reports whether an arrival is a delivery. A function gets old bytes anyway if it
+// follows names, or if a schedule passes over its files.
 func (w *subscriber) mayOverlap(inv *fs.Invocation) bool {
 	isDelivery := inv.Announced.Content != 0
 	if inv.Event.Pass != 0 {

@@ -80,8 +80,8 @@ func (h *Host) KeepsItsInputs() bool {
 	return true
 }
 
-// Continue begins the call with the changes of an earlier run, which the result of Fold has. It must
-// precede the call's reads. Abandon spares the data of those changes.
+// Continue begins the call with the changes of an earlier run, which the result of Fold has. It
+// must precede the call's reads. Abandon spares the data of those changes.
 func (h *Host) Continue(tx *fs.Tx) error {
 	for _, op := range tx.Ops {
 		if commit, ok := op.(*fs.Commit); ok {

@@ -20,8 +20,8 @@ var errUnencrypted = refusal{http.StatusForbidden, errors.New("this connection i
 	"On a network that is trusted, --web-url http://HOST:PORT allows logins without TLS")}
 
 // confidential keeps a form for a login, and the login itself, off an unencrypted network, unless
-// the administrator has chosen the console's URL. The browser's own name for the node decides, since
-// a forwarded port or a container hides where the browser is.
+// the administrator has chosen the console's URL. The browser's own name for the node decides,
+// since a forwarded port or a container hides where the browser is.
 func confidential(handle func(*request) (reply, error)) func(*request) (reply, error) {
 	return func(r *request) (reply, error) {
 		host := (&url.URL{Host: r.Host}).Hostname()
