@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -72,6 +73,10 @@ type Options struct {
 	// KeepDead is how long the shards of a dead stripe are retained, space permitting, so that
 	// older copies of the metadata remain usable. By default they are deleted at once.
 	KeepDead time.Duration
+	// CopyMetadata, if set, returns when it has tried to copy the metadata to the data disks, or ctx
+	// has ended. The leader calls it before it evicts the former stripes of data that has changed its
+	// tier.
+	CopyMetadata func(ctx context.Context)
 	// History starts history in a new file system.
 	History bool
 	// SnapshotEvery is the interval between automatic snapshots. The default is 15 min.

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
@@ -42,20 +44,25 @@ func (n *testNode) disksWithNewFile(name string, sets ...[]string) (counts []int
 	mark := "the content of " + name + "."
 	n.write(name, strings.Repeat(mark, 10_000))
 	for _, folders := range sets {
-		count := 0
-		for _, folder := range folders {
-			segments, err := filepath.Glob(folder + "/*.seg")
-			succeed(n.t, err)
-			for _, segment := range segments {
-				if b, _ := os.ReadFile(segment); bytes.Contains(b, []byte(mark)) { // a segment may be gone
-					count++
-					break
-				}
-			}
-		}
-		counts = append(counts, count)
+		counts = append(counts, disksWith(n.t, mark, folders))
 	}
 	return counts
+}
+
+// disksWith counts the disks whose segments have a text.
+func disksWith(t *testing.T, text string, folders []string) (count int) {
+	t.Helper()
+	for _, folder := range folders {
+		segments, err := filepath.Glob(folder + "/*.seg")
+		succeed(t, err)
+		for _, segment := range segments {
+			if b, _ := os.ReadFile(segment); bytes.Contains(b, []byte(text)) { // a segment may be gone
+				count++
+				break
+			}
+		}
+	}
+	return count
 }
 
 // awaitNewFilesOn waits until ten new files in a row are stored only on the first disks.
@@ -110,4 +117,48 @@ func TestClassesOfRealDevices(t *testing.T) {
 	if out := n.ok("status"); strings.Contains(out, "\ntiers") {
 		t.Errorf("one class has tiers:\n%s", out)
 	}
+}
+
+// TestRestoreHasTheFilesThatHaveMoved loses the metadata after old files have left the fast disks,
+// which are too small to retain their former stripes.
+func TestRestoreHasTheFilesThatHaveMoved(t *testing.T) {
+	testkit.NeedRoot(t)
+	n := newNode(t)
+	var disks []string
+	for _, name := range []string{"fast1", "fast2", "bulk1", "bulk2"} {
+		dir := filepath.Join(n.dir, name)
+		succeed(t, os.Mkdir(dir, 0o755))
+		succeed(t, unix.Mount("tmpfs", dir, "tmpfs", 0, "size=200m"))
+		t.Cleanup(func() { succeed(t, unix.Unmount(dir, unix.MNT_DETACH)) })
+		disks, n.flags = append(disks, dir), append(n.flags, "--disk", dir)
+	}
+	n.start()
+	n.ok("disk", "class", disks[0], "fast")
+	n.ok("disk", "class", disks[1], "fast")
+	n.awaitNewFilesOn(disks[:2], disks[2:])
+
+	const mark = "the oldest file."
+	old := strings.Repeat(mark, 1<<18)
+	n.write("old", old)
+	n.stop() // it leaves a copy of the metadata
+	n.start()
+
+	written := 0
+	n.eventually("the oldest file has left the fast disks", func() error {
+		if written < 36 {
+			written++
+			n.write(fmt.Sprint("new", written), strings.Repeat(rand.Text(), 160_000))
+		}
+		if on := disksWith(t, mark, disks[:2]); on > 0 {
+			return fmt.Errorf("%d of them have its bytes", on)
+		}
+		return nil
+	})
+
+	n.kill()
+	mustMove(t, n.data+"/meta", n.data+"/meta.lost")
+	n.ok("restore")
+	n.start()
+	n.expect("old", old)
+	n.stop()
 }

@@ -33,3 +33,9 @@ func (a *Ages[K]) EndRound() {
 		a.last = map[K]time.Time{}
 	}
 }
+
+// IsKnownSince reports whether the last round has had a thing that began to wait before a moment.
+func (a *Ages[K]) IsKnownSince(key K, moment time.Time) bool {
+	since, known := a.last[key]
+	return known && since.Before(moment)
+}

@@ -26,7 +26,7 @@ const (
 // A copy of the metadata may still refer to a dead stripe, even for a file that no user has
 // touched, because compaction and packing move bytes to new stripes. Dead stripes are therefore
 // retained for Config.KeepDead. They count as free space, and are evicted when a disk runs short of
-// it.
+// it; but see copyfirst.go.
 type Collector struct {
 	host Host
 	cfg  Config
@@ -39,6 +39,7 @@ type Collector struct {
 	hold atomic.Pointer[func(fs.StripeID) bool]
 
 	ages Ages[fs.StripeID] // of the dead stripes; owned by Run
+	copy copyFirst
 }
 
 // NewCollector returns a Collector. It deletes nothing until Run is called.
@@ -55,7 +56,7 @@ func (c *Collector) Expect() { c.expectedAt.Store(new(time.Now())) }
 // Expects reports whether space is about to be freed, or was so recently that writers may not see
 // it yet.
 func (c *Collector) Expects() bool {
-	return time.Since(*c.expectedAt.Load()) < busyFor || c.holdGivesWay()
+	return time.Since(*c.expectedAt.Load()) < busyFor || c.holdGivesWay() || c.copy.isAwaited.Load()
 }
 
 // Kick notifies Run that stripes have died.
@@ -108,11 +109,12 @@ func (c *Collector) Run(ctx context.Context) {
 		}
 		if !c.host.Leads() {
 			due = time.Time{}
+			c.copy.isAwaited.Store(false)
 			continue
 		}
 		began := time.Now()
 		early := due.IsZero() || began.Before(due) || began.Before(notBefore)
-		if early && len(c.excess(*c.retained.Load())) == 0 {
+		if early && len(c.excess(*c.retained.Load())) == 0 && !c.copy.isAwaited.Load() {
 			continue
 		}
 		scanned, err := c.collect(ctx)
@@ -142,6 +144,7 @@ func (c *Collector) collect(ctx context.Context) (scanned time.Duration, err err
 	if err == nil {
 		c.ages.EndRound()
 	}
+	awaitsCopy := false
 	if excess := c.excess(*c.retained.Load()); err == nil && len(excess) > 0 {
 		err = p.sweep(ctx, func(s *state.DeadStripe, pg *fs.PG) (evict bool) {
 			if c.holds(s.ID, pg) {
@@ -150,6 +153,10 @@ func (c *Collector) collect(ctx context.Context) (scanned time.Duration, err err
 			for _, id := range holders(s, pg) {
 				evict = evict || excess[id] > 0
 			}
+			if evict && p.needsCopy(s.ID, pg) {
+				awaitsCopy = true
+				return false
+			}
 			for _, id := range holders(s, pg) {
 				if evict {
 					excess[id] -= shardBytes(s, pg)
@@ -157,6 +164,12 @@ func (c *Collector) collect(ctx context.Context) (scanned time.Duration, err err
 			}
 			return evict
 		})
+	}
+	// Older stripes may have made the room since.
+	awaitsCopy = awaitsCopy && len(c.excess(*c.retained.Load())) > 0
+	c.copy.isAwaited.Store(awaitsCopy)
+	if awaitsCopy {
+		c.copyMetadata(ctx)
 	}
 	if err == nil {
 		err = p.failed
@@ -192,6 +205,7 @@ type pass struct {
 	c           *Collector
 	unreachable map[fs.ServerID]bool
 	lost        map[fs.ServerID]bool // their shards count as deleted
+	fast        []fs.ServerID        // see fastAmongBulk
 	failed      error                // the error of the last unreachable server
 	scanned     time.Duration
 }
@@ -218,7 +232,7 @@ func (p *pass) sweep(ctx context.Context, doomed func(*state.DeadStripe, *fs.PG)
 			if err != nil {
 				return err
 			}
-			pgs, p.lost = byID(list), map[fs.ServerID]bool{}
+			pgs, p.lost, p.fast = byID(list), map[fs.ServerID]bool{}, fastAmongBulk(servers)
 			for _, s := range servers {
 				p.lost[s.ID] = s.Lost
 			}

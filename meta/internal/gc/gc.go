@@ -43,8 +43,11 @@ type Config struct {
 	ServerStatus func(fs.ServerID) fs.ServerStatus
 	// KeepDead is how long dead stripes are retained, space permitting.
 	KeepDead time.Duration
-	Clock    func() int64 // ns since the Unix epoch
-	Logger   *slog.Logger
+	// CopyMetadata, if set, returns when it has tried to copy the metadata to the data disks.
+	CopyMetadata func(context.Context)
+
+	Clock  func() int64 // ns since the Unix epoch
+	Logger *slog.Logger
 }
 
 // retryDelay is the pause after a failed pass.

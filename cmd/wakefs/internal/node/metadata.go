@@ -30,6 +30,8 @@ func (n *Node) openMeta(ctx context.Context) error {
 	o.Generation = n.trust.Generation()
 	o.Accepted = n.meter.AddWrites
 	o.Acked = n.acks.Note
+	n.copyRequests = make(backup.Requests)
+	o.CopyMetadata = n.copyRequests.Copy
 	sizes := n.cfg.sizes()
 	o.Cache, o.BlockCache = sizes.records, sizes.blocks
 	o.TxMemory = n.cfg.txMemory()
@@ -131,7 +133,7 @@ func (n *Node) openCopies(ctx context.Context) error {
 	n.group.Go("the grace of unknown shards", n.grace.Run)
 	n.group.Go("the return of misplaced shards", func(ctx context.Context) { n.servers.ReturnMisplaced(ctx, n.session, n.grace.Ends(), n.log) })
 	n.group.OnClose("the copies of the metadata", n.copier.Close)
-	n.group.Go("the copies of the metadata", n.copier.Run)
+	n.group.Go("the copies of the metadata", func(ctx context.Context) { n.copier.Run(ctx, n.copyRequests) })
 	return nil
 }
 

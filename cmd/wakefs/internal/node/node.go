@@ -101,13 +101,14 @@ type Node struct {
 	raft     *wire.RaftLayer
 
 	// The metadata.
-	meta     *meta.Node // this node's replica
-	served   metarouter.Served
-	router   *metarouter.Router
-	sessions *metarouter.Sessions
-	session  fs.Meta // for registrations, heartbeats and the admin API
-	copier   *backup.Copier
-	grace    *backup.Grace
+	meta         *meta.Node // this node's replica
+	served       metarouter.Served
+	router       *metarouter.Router
+	sessions     *metarouter.Sessions
+	session      fs.Meta // for registrations, heartbeats and the admin API
+	copier       *backup.Copier
+	copyRequests backup.Requests
+	grace        *backup.Grace
 
 	// The files.
 	front      frontend.Frontend

@@ -86,9 +86,26 @@ func (c *Copier) CopySoon() {
 	}
 }
 
-// Run copies the metadata every hour and records its position every minute, until ctx is
-// canceled.
-func (c *Copier) Run(ctx context.Context) {
+// Requests carries requests for a copy to a Copier, which may not run yet. Each request is closed
+// when its copy has been tried.
+type Requests chan chan struct{}
+
+// Copy returns when a Copier has tried a new copy, or ctx has ended.
+func (r Requests) Copy(ctx context.Context) {
+	tried := make(chan struct{})
+	select {
+	case r <- tried:
+	case <-ctx.Done():
+	}
+	select {
+	case <-tried:
+	case <-ctx.Done():
+	}
+}
+
+// Run copies the metadata every hour and on request, and records its position every minute, until
+// ctx is canceled.
+func (c *Copier) Run(ctx context.Context, requests Requests) {
 	copies, position := time.NewTicker(CopyInterval), time.NewTicker(positionEvery)
 	defer copies.Stop()
 	defer position.Stop()
@@ -100,6 +117,9 @@ func (c *Copier) Run(ctx context.Context) {
 			c.saveCopies(ctx, copyRate)
 		case <-c.soon:
 			c.saveCopies(ctx, copyRate)
+		case tried := <-requests:
+			c.saveCopies(ctx, copyRate)
+			close(tried)
 		case <-position.C:
 			if now := c.meta.Position(); now != noted { // idle disks may sleep
 				noted = now
