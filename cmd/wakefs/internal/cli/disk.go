@@ -121,6 +121,9 @@ a CPU without AES instructions, give luksFormat "--cipher xchacha12,aes-adiantum
 func printAdded(out io.Writer, d *admin.ClusterDisk) {
 	fmt.Fprintf(out, "%s on %s is now disk %d, with %s free; the node keeps it, also without a --disk for it\n",
 		readable(d.Path), d.Node, d.ID, humanize.IBytes(d.Free))
+	if d.Class != "" {
+		fmt.Fprintf(out, "its class is %s; if that is wrong, see `wakefs disk class`\n", d.Class)
+	}
 }
 
 // warnOfSharedDisk warns if a new disk of this node looks like a mount point with nothing on it.
