@@ -10,7 +10,7 @@ import "strings"
 //	settling     a change, under Trigger.Settle       0        set      no    none
 //	retrying     Fail                                 from 1   set      no    failed
 //	given up     Fail, under //wake:failures          from 1   set      no    given-up
-//	dead letter  Fail.Dead, a cycle, Undo.Replay      any      0        yes   failed, held, interrupted
+//	dead letter  Fail.Dead, a cycle, Undo.Replay      any      0        yes   failed, held, interrupted, overlap
 //	lost         Requeue.Overtaken, under a new ID    0        0        yes   lost
 //	retried      Requeue of a dead letter             0        0        no    that of the letter
 //
@@ -88,6 +88,9 @@ const (
 	// StageInterrupted is an event whose input has changed between two steps. A retry of its dead
 	// letter begins at the first step.
 	StageInterrupted Stage = "interrupted"
+	// StageOverlap is the dead letter of a call that may have added old bytes again; see Overlap. Only
+	// its retry takes the file as it is.
+	StageOverlap Stage = "overlap"
 	// StageGivenUp is an event of a function with //wake:failures that has used up its attempts. Its
 	// next call is the call for the failure.
 	StageGivenUp Stage = "given-up"

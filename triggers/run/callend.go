@@ -53,6 +53,7 @@ type FunctionError struct {
 	Msg        string
 	Budget     worker.Resource // the one that it has exceeded, or ""
 	Permanent  bool            // no retry can succeed
+	Overlaps   bool            // see fs.StageOverlap
 	Unfit      bool            // see worker.Outcome
 	RetryAfter time.Duration   // if not 0, it asked to be called again after this, using no attempt
 	Outage     *egress.Outage  // a server that was unavailable, or nil

@@ -183,7 +183,7 @@ func (f *facts) endOfStoreError() CallEnd {
 	case isUnsafe && f.changedSinceGate:
 		return CallEnd{Kind: EndConflict, Err: errChangedSinceGate}
 	case isUnsafe:
-		return Failed(&FunctionError{Msg: unsafe.Error(), Permanent: true})
+		return Failed(&FunctionError{Msg: unsafe.Error(), Permanent: true, Overlaps: unsafe.Overlaps})
 	case f.lostMetadata:
 		return Failover(err)
 	case f.fullDisks && !f.dryRun:

@@ -103,6 +103,7 @@ type Response struct {
 	// With wasFailure, the fields of the FunctionError:
 	Budget     *worker.Resource `json:"budget,omitempty"` // nil only from release 0.10.0
 	Permanent  bool             `json:"permanent,omitempty"`
+	Overlaps   bool             `json:"overlaps,omitempty"`
 	Unfit      bool             `json:"unfit,omitempty"`
 	RetryAfter time.Duration    `json:"retry_after_ns,omitempty"`
 	Outage     *egress.Outage   `json:"outage,omitempty"`
@@ -129,7 +130,7 @@ func (a *Response) setEnd(end CallEnd) {
 	case f != nil:
 		a.Result, a.Error = wasFailure, f.Msg
 		a.Budget = &f.Budget
-		a.Permanent, a.Unfit, a.Conflicted = f.Permanent, f.Unfit, f.conflicted
+		a.Permanent, a.Overlaps, a.Unfit, a.Conflicted = f.Permanent, f.Overlaps, f.Unfit, f.conflicted
 		a.RetryAfter, a.Outage, a.Obstacle, a.Locked = f.RetryAfter, f.Outage, f.Obstacle, f.Locked
 	case end.Kind == EndConflict && !fs.Undecided(end.Err): // also a failure that is blamed on one
 		a.Result, a.Kind = wasRefused, fs.KindOf(end.Err)
@@ -151,7 +152,7 @@ func (a *Response) End() CallEnd {
 	case wasFailure:
 		return Failed(&FunctionError{
 			Msg: a.Error, Budget: a.exceededBudget(), Permanent: a.Permanent, Unfit: a.Unfit, conflicted: a.Conflicted,
-			RetryAfter: a.RetryAfter, Outage: a.Outage, Obstacle: a.Obstacle, Locked: a.Locked,
+			RetryAfter: a.RetryAfter, Outage: a.Outage, Obstacle: a.Obstacle, Locked: a.Locked, Overlaps: a.Overlaps,
 		})
 	case wasRefused:
 		return endOfError(fs.E("propose", a.Kind, "", errors.New(a.Error)))

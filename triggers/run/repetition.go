@@ -65,7 +65,7 @@ func (a *attempt) handledEvents(ctx context.Context, addsUp bool) (ids []fs.Invo
 		if rep.Call != 0 {
 			ids, reason = append(ids, inv.ID), rep.Text()
 		}
-		isReleased := inv.Retried() || inv.GivenUp()
+		isReleased := (inv.Retried() && inv.Stage() == fs.StageOverlap) || inv.GivenUp()
 		if rep.Overlap != nil && !isReleased && a.host.MayAddAgain(inv.Event.Path, *rep.Overlap) {
 			a.overlapping = inv.Event.Path
 		}

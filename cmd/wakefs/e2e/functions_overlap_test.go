@@ -164,3 +164,20 @@ db.commit()
 	n.expect("keyed.txt", "1 2 3 4 5 6 7 8 9\n")
 	n.says(exitOK, []string{"fsck"}, "clean")
 }
+
+func TestRetryAfterAnotherFailureBooksNothingTwice(t *testing.T) {
+	n := startNode(t)
+	n.deployNamed("book", "//wake:on ready /in/*\n//wake:attempts 1", `if _, err := c.Stat("/rates"); err != nil {
+			return err
+		}
+		`+rewritesTable)
+	n.eachThenWait("mkdir -p in; touch rates; printf mon >in/a")
+	n.script("rm mnt/rates; printf tue >>mnt/in/a")
+	n.awaitFunctions(true)
+
+	n.write("rates", "")
+	n.ok("function", "retry", "book")
+	n.awaitFunctions(true)
+	n.exits(exitAttention, "files book --check", "has grown since")
+	n.expect("book", "mon")
+}

@@ -300,7 +300,7 @@ func (t *txn) noteLoss(op *fs.Requeue, id fs.InvocationID) error {
 	if _, err := t.loadQueued(id, &inv); err != nil {
 		return err
 	}
-	isFailedVersion := inv.Dead && inv.Stage() == fs.StageFailed && inv.Announced.Whole
+	isFailedVersion := inv.Dead && (inv.Stage() == fs.StageFailed || inv.Stage() == fs.StageOverlap) && inv.Announced.Whole
 	if !isFailedVersion && (inv.Dead || !op.Drop) {
 		return nil
 	}

@@ -21,12 +21,15 @@ import (
 
 // An UnsafeError says that a call must not commit, because it would expose or destroy a file. No
 // retry helps.
-type UnsafeError struct{ reason string }
+type UnsafeError struct {
+	reason   string
+	Overlaps bool // see fs.StageOverlap
+}
 
 func (e *UnsafeError) Error() string { return e.reason }
 
 func (h *Host) unsafe(format string, args ...any) error {
-	return &UnsafeError{h.Redactor().Redact(fmt.Sprintf(format, args...))}
+	return &UnsafeError{reason: h.Redactor().Redact(fmt.Sprintf(format, args...))}
 }
 
 // Declare gives the call its function's directives about results.

@@ -3,6 +3,7 @@ package host
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"io"
 	"path"
 	"slices"
@@ -102,24 +103,31 @@ func (h *Host) HasReadTableOf(first *Host) bool {
 }
 
 // Compare looks at a second run of the call. addsAgain says that it has changed a table. remakes
-// says that it has written another result again, with the same content.
+// says that it has written another result again, at the same size.
 func (h *Host) Compare(second *Host) (addsAgain, remakes bool, err error) {
 	least := h.weightOf(h.table())
 	for _, out := range second.outputs.list {
 		isTable := second.weightOf(out) >= least && !second.replacesRows(out)
 		isResult := out.exists() && out.isFresh && out.hasData && !slices.ContainsFunc(out.paths, second.inState) &&
 			(second.weightOf(out) == noTable || second.isConversion(out))
-		if !isTable && (!isResult || remakes) {
+		remakes = remakes || (isResult && h.sizeAt(out.name()) == second.sizeAt(out.name()))
+		if !isTable {
 			continue
 		}
-
-		isSame, err := hasSameContent(h, second, out.name())
-		if err != nil || (isTable && !isSame) {
+		if isSame, err := hasSameContent(h, second, out.name()); !isSame || err != nil {
 			return true, false, err
 		}
-		remakes = remakes || (isResult && isSame)
 	}
 	return false, remakes, nil
+}
+
+// sizeAt returns the size of the file at a path in bytes, or -1.
+func (h *Host) sizeAt(name string) int64 {
+	a, err := h.spec.GetAttr(h.ctx, h.inoAt(name))
+	if err != nil {
+		return -1
+	}
+	return a.Size
 }
 
 // hasSameContent compares the files that two calls have at a path.
@@ -169,7 +177,8 @@ func (h *Host) RefuseOverlap(file string) error {
 		optOut = " If a row that comes twice does no harm, " +
 			h.function.Advise("add //wake:overwrite "+script.QuotePath(table.name()), "--overwrite") + "."
 	}
-	return h.unsafe("%q has grown since an earlier call added it to %q, and this call may add the earlier part twice. "+
+	reason := fmt.Sprintf("%q has grown since an earlier call added it to %q, and this call may add the earlier part twice. "+
 		"Let the function keep a position or a key for each row, or give it a settle time.%s A retry adds everything, "+
 		"also the earlier part", file, table.name(), optOut)
+	return &UnsafeError{reason: h.Redactor().Redact(reason), Overlaps: true}
 }

@@ -49,6 +49,8 @@ func useAttempt(end run.CallEnd, p Policy, h History, text string) Decision {
 	case hasFailureCall && isLast:
 		d.Action, d.Delay, d.Stage = GiveUp, 0, fs.StageGivenUp
 		d.Error = d.Stage.ErrorPrefix() + text
+	case isLast && end.Failure != nil && end.Failure.Overlaps:
+		d.Action, d.Stage = GiveUp, fs.StageOverlap
 	case isLast:
 		d.Action = GiveUp
 	case h.Events > 1:
