@@ -110,7 +110,7 @@ func goSource(t *testing.T) (tests, product string) {
 func TestTroubleshootingQuotesExistingMessages(t *testing.T) {
 	_, product := goSource(t)
 	product = regexp.MustCompile(`"\s*\+\s*"`).ReplaceAllString(product, "")
-	page := manualPages(t, repoRoot)[repoRoot+"/docs/reference/TROUBLESHOOTING.md"]
+	page := manualPages(t, repoRoot)[repoRoot+"/docs/TROUBLESHOOTING.md"]
 	quoted, placeholder := regexp.MustCompile("`([^`]+)`"), regexp.MustCompile(`…|\bN\b`)
 	checked := 0
 	for _, cell := range regexp.MustCompile(`(?m)^\|[^|]*`).FindAllString(page, -1) {
