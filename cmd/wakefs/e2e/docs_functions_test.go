@@ -86,11 +86,11 @@ func TestFunctionsDocScripts(t *testing.T) {
 }
 
 // TestFunctionsDocLists looks for every method in the reference of package wake. Packages,
-// directives, events and budgets may be listed in Reference or in a guide.
+// directives, events and budgets may be listed in the reference or in a guide.
 func TestFunctionsDocLists(t *testing.T) {
 	pages := manualPages(t, repoRoot)
 	api := pages[repoRoot+"/docs/reference/API.md"]
-	doc := pages[repoRoot+"/docs/REFERENCE.md"]
+	var doc string
 	for _, page := range functionsDocs {
 		doc += pages[repoRoot+"/docs/"+page] + pages[repoRoot+"/docs/reference/"+page]
 	}
