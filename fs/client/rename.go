@@ -93,6 +93,9 @@ func (c *Client) proposeNaming(
 		}
 		f.flush.Lock() // orders the Tx with the last writer's commit, which ends the hold
 		defer f.flush.Unlock()
+		if err := f.markEarly(ctx); err != nil {
+			return fs.Attr{}, err
+		}
 		if f.hasWriter() {
 			held, ops = append(held, f), append(ops, &fs.Commit{Ino: ino, KeepTimes: true, Held: true})
 		}
@@ -102,10 +105,8 @@ func (c *Client) proposeNaming(
 		for _, f := range held {
 			f.mu.Lock()
 			f.mu.arrival.rename()
-			if rename, ok := op.(*fs.Rename); ok && rename.Name != rename.NewName {
-				f.setUnfinishedLocked("") // as the leader does after the release
-			}
 			f.mu.Unlock()
+			f.followMark(ctx)
 		}
 	}
 	if err != nil {

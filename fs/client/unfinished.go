@@ -15,9 +15,9 @@ const writesLost = "its last writes could not be stored"
 
 // BreakOff records that the handle's writer will not complete the file, for a reason such as
 // `"cp" was ended by SIGINT`. Call it before Flush and Release. The last writer's Release marks the
-// file as unfinished, unless it is written, emptied or renamed before. BreakOff does nothing to a
-// file that has not changed since it was last announced. The first reason stays, since a writer
-// whose write has failed often exits with an error too.
+// file as unfinished, unless it is written, emptied or loses a temporary name before. BreakOff does
+// nothing to a file that has not changed since it was last announced. The first reason stays, since
+// a writer whose write has failed often exits with an error too.
 func (h *Handle) BreakOff(reason string) {
 	f := h.f
 	f.mu.Lock()
@@ -84,10 +84,7 @@ func (h *Handle) HasHole(ctx context.Context) (bool, error) {
 // earlier descriptor may have recorded fs.UseClosing, and a crash that lost the release would then
 // make the file whole.
 func (f *file) recordBreak(ctx context.Context) error {
-	f.mu.Lock()
-	isBroken := f.mu.unfinished != ""
-	f.mu.Unlock()
-	if !isBroken {
+	if f.reason() == "" {
 		return nil
 	}
 
@@ -112,6 +109,38 @@ func (f *file) noteLostWrites() {
 	losesWrites := len(f.mu.spans) > 0 && !f.mu.appends
 	if losesWrites && f.mu.unfinished == "" && f.c.recordsUse() {
 		f.setUnfinishedLocked(writesLost)
+	}
+}
+
+// reason returns why the file's writer has broken off, or "".
+func (f *file) reason() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.mu.unfinished
+}
+
+// markEarly marks an unfinished file that is about to be renamed before its release, because only
+// the leader knows whether that rename completes it. The caller holds f.flush.
+func (f *file) markEarly(ctx context.Context) error {
+	reason := f.reason()
+	if reason == "" {
+		return nil
+	}
+	_, err := f.propose(ctx, f.c.newTx(nil, fs.BreakOff(f.ino, reason)), fs.Accepted)
+	f.invalidate()
+	return err
+}
+
+// followMark forgets the reason if the rename after markEarly has removed the mark. After an error
+// the file stays unfinished.
+func (f *file) followMark(ctx context.Context) {
+	if f.reason() == "" {
+		return
+	}
+	if _, err := f.c.meta.GetXattr(ctx, f.ino, fs.UnfinishedXattr); fs.KindOf(err) == fs.KindNoAttr {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.setUnfinishedLocked("")
 	}
 }
 

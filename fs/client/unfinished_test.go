@@ -73,8 +73,11 @@ func (p *writerPlay) step(step string) {
 	case "fail":
 		p.h.BreakOff("failed")
 	case "rename":
-		_, err := a.Rename(ctx, nil, &fs.Rename{Parent: fs.RootIno, Name: "file", NewParent: fs.RootIno, NewName: "new"})
-		a.must(err)
+		p.rename("file", "new")
+	case "hide":
+		p.rename("file", "new.part")
+	case "reveal":
+		p.rename("new.part", "new")
 	case "unmark":
 		p.b.commit(&fs.SetXattr{Ino: p.h.Ino(), Name: fs.UnfinishedXattr, Flags: fs.XattrRemove})
 	case "remove":
@@ -99,6 +102,11 @@ func (p *writerPlay) step(step string) {
 	default:
 		a.t.Fatalf("unknown step %q", step)
 	}
+}
+
+func (p *writerPlay) rename(from, to string) {
+	_, err := p.a.Rename(p.a.t.Context(), nil, &fs.Rename{Parent: fs.RootIno, Name: from, NewParent: fs.RootIno, NewName: to})
+	p.a.must(err)
 }
 
 // reason returns why the file is unfinished, or "". It fails for a mark that is void or listed.
@@ -141,8 +149,10 @@ func TestUnfinishedMark(t *testing.T) {
 		{"write sync kill close wait rewrite", "", 2, 2},
 		{"write sync rewrite kill close", "killed", 1, 2}, // the last writer to end decides
 		{"write kill close unmark", "", 1, 1},
-		{"write kill close rename", "", 2, 2},
-		{"write kill flush rename close", "", 1, 1},
+		{"write kill close rename", "killed", 2, 2},
+		{"write kill flush rename close", "killed", 1, 2},
+		{"hide write kill close reveal", "", 1, 1},
+		{"hide write kill flush reveal close", "", 1, 1},
 		{"write rename kill close", "killed", 1, 1},
 		{"write kill flush end", ended, 1, 1},
 		{"write flush kill flush end", ended, 1, 1},
@@ -180,7 +190,7 @@ func TestUnfinishedMark(t *testing.T) {
 				for name, events := range map[string]fs.EventType{
 					"arrive": fs.EventArrive | fs.EventAttrib, "ready": fs.EventArrive | fs.EventReady,
 				} {
-					on := []fs.Match{{Events: events, Globs: []string{"/file", "/new"}}}
+					on := []fs.Match{{Events: events, Globs: []string{"/file", "/new"}, Not: []string{"/*.part"}, Temporary: 1}}
 					b.commit(&fs.PutTrigger{Trigger: fs.Trigger{Name: name, Version: "1", On: on}, Source: []byte("x")})
 				}
 
