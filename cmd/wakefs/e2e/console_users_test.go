@@ -57,6 +57,7 @@ func (b *balanced) want(n *testNode, path, form string, status int, text string)
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
 	req.Host, req.Close = "files.example.com", true
+	req.Header.Set("X-Forwarded-Proto", "https")
 	req.Header.Set("Cookie", b.cookie)
 	res, err := http.DefaultTransport.RoundTrip(req)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 
 // With tiers, old files move all the time, and the fast disks have room to retain only a part of
 // their former stripes. The newest copy of the metadata would then lack files that no user has
-// touched. So a stripe is evicted from a fast disk only after a copy has been tried since its death.
+// touched. So a stripe is evicted from a fast disk only if a copy has been tried since its death.
 
 // copyRest is how many times its own duration must pass between one such copy and the next.
 const copyRest = 4
