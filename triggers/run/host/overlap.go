@@ -39,12 +39,9 @@ func (h *Host) weightOf(out *output) weight {
 	return ofUser
 }
 
-// replacesRows reports whether the function has declared that its newest rows in a table win. A
-// folder in that directive does not stand for the files to which the call only appends.
+// replacesRows reports whether the function has declared that its newest rows in a table win.
 func (h *Host) replacesRows(out *output) bool {
-	return slices.ContainsFunc(out.paths, func(name string) bool {
-		return slices.Contains(h.function.Overwrite, name) || (h.function.Overwrites(name) && h.hasReadEarlier(out))
-	})
+	return slices.ContainsFunc(out.paths, h.function.Overwrites)
 }
 
 // table returns an output of the greatest weight to which a call may have added rows, or nil.
@@ -172,13 +169,10 @@ func (h *Host) RefuseOverlap(file string) error {
 	if slices.Contains(h.function.Needs, ".") {
 		file = path.Dir(file)
 	}
-	table, optOut := h.table(), ""
-	if h.hasReadEarlier(table) || !h.function.FromCommand {
-		optOut = " If a row that comes twice does no harm, " +
-			h.function.Advise("add //wake:overwrite "+script.QuotePath(table.name()), "--overwrite") + "."
-	}
+	table := h.table().name()
 	reason := fmt.Sprintf("%q has grown since an earlier call added it to %q, and this call may add the earlier part twice. "+
-		"Let the function keep a position or a key for each row, or give it a settle time.%s A retry adds everything, "+
-		"also the earlier part", file, table.name(), optOut)
+		"Let the function keep a position or a key for each row, or give it a settle time. If a row that comes twice does "+
+		"no harm, %s. A retry adds everything, also the earlier part",
+		file, table, h.function.Advise("add //wake:overwrite "+script.QuotePath(table), "--overwrite"))
 	return &UnsafeError{reason: h.Redactor().Redact(reason), Overlaps: true}
 }

@@ -40,7 +40,7 @@ func commandFlags(o *wrap.Options) *pflag.FlagSet {
 	f.StringVar(&o.Failed, "failed", "", "the folder in wakefs to which a file moves that has failed for good")
 	f.BoolVar(&o.IgnoreHandled, "ignore-handled", false, "do not handle a file again when it is renamed, or restored from the trash")
 	f.BoolVar(&o.Publish, "publish", false, "results are for all who may read --out, also those of private files")
-	f.BoolVar(&o.Overwrite, "overwrite", false, "let the newest file win if two have a result of the same name, and replace its earlier rows in a database")
+	f.BoolVar(&o.Overwrite, "overwrite", false, "let the newest file win if two have a result of the same name, and let a grown file add its earlier rows again")
 	f.StringArrayVar(&o.Expect, "expect", nil, "a result without which the call fails, such as '{out}/{stem}.pdf'")
 	f.StringArrayVar(&o.Read, "read", nil, "a further folder in wakefs that the command reads")
 	f.StringArrayVar(&o.Write, "write", nil, "a further folder in wakefs that the command changes")

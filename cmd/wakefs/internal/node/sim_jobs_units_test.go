@@ -66,7 +66,7 @@ func (w *workshop) prepareUnits(rng *rand.Rand) {
 func (w *workshop) saveUnitFunctions(rng *rand.Rand) {
 	pace := func() string { return pick(rng, "batch 4 30ms", "concurrency 1", "concurrency 3", "order trigger") }
 	w.saveScript(rng, "pairs", "on ready /pairs/*.r1", "needs {stem}.r2", pick(rng, pace(), "settle 20ms"))
-	w.saveScript(rng, "quiet", "on ready /quiet/*/", fmt.Sprint("settle ", quietTime), pace())
+	w.saveScript(rng, "quiet", "on ready /quiet/*/", "overwrite /results", fmt.Sprint("settle ", quietTime), pace())
 	w.saveScript(rng, "taken", "on ready /taken/*/ /taken/today/", fmt.Sprint("settle ", quietTime), pace())
 }
 
