@@ -74,7 +74,7 @@ func TestCompiledJourney(t *testing.T) {
 	n.start()
 	n.greets("in/5", "v1 hi")
 
-	n.exits(exitOK, "remove g")
+	n.exits(exitOK, "remove g --yes")
 	n.soonPrints("ls triggers; ls -A triggers/.builds", "")
 }
 

@@ -148,7 +148,7 @@ func byHand(t *testing.T, n *testNode) {
 			t.Error(err)
 		}
 	}
-	n.ok("function", "remove", "once.a.year")
+	n.ok("function", "remove", "once.a.year", "--yes")
 	n.write("years/a.in", "x")
 	n.expect("years/arrive/years/a.in", "")
 	n.deploy("never", scriptOf("//wake:on arrive /never/*", one, "\n\treturn nil"))
@@ -421,8 +421,8 @@ func TestNamespaces(t *testing.T) {
 		t.Fatal(err)
 	}
 	state("text.upper", false)
-	n.ok("function", "remove", "text.upper")
-	n.ok("function", "remove", "deep.er.lower")
+	n.ok("function", "remove", "text.upper", "--yes")
+	n.ok("function", "remove", "deep.er.lower", "--yes")
 	if rows := n.triggers(); len(rows) != 0 {
 		t.Errorf("left: %+v", rows)
 	}

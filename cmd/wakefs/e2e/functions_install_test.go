@@ -117,7 +117,7 @@ func TestInstallSetAndUpgrade(t *testing.T) {
 	n.exits(exitOK, "set a Count=2")
 	n.greets("a/kept", "v2 hi")
 
-	n.exits(exitOK, "remove a")
+	n.exits(exitOK, "remove a --yes")
 	n.exits(exitOK, "install "+src+" --yes --name a")
 	n.exits(exitOK, "install csv2json --yes", "is live")
 	n.exits(exitOK, "disable csv2json")

@@ -89,7 +89,7 @@ func TestRenamedScript(t *testing.T) {
 	if err := os.Remove(n.path("triggers/third.go")); err != nil {
 		t.Fatal(err)
 	}
-	n.ok("function", "remove", "third")
+	n.ok("function", "remove", "third", "--yes")
 	n.eventually("third is gone", func() error {
 		if rows := n.triggers(); len(rows) != 2 {
 			return fmt.Errorf("%+v", rows)

@@ -151,7 +151,7 @@ func TestSeveralFiles(t *testing.T) {
 		})
 	}
 
-	n.ok("function", "remove", "team.stamp")
+	n.ok("function", "remove", "team.stamp", "--yes")
 	n.eventually("it is gone, and what is no function's stays", func() error {
 		list, err := filepath.Glob(n.path("triggers/team/stamp/*"))
 		if err != nil || len(list) != 2 || filepath.Base(list[0]) != "stamp_test.go" ||
