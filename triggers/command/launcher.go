@@ -65,8 +65,6 @@ type Call struct {
 	Version string
 	// Dial connects to one of Spec.TCP. It is called by several goroutines, without Lock.
 	Dial func(ctx context.Context, destination string) (wake.HostConn, error)
-	// UsageChanged, if set, is called when a sample has changed Process.Usage.
-	UsageChanged func()
 }
 
 // Limits are what is left of a call's budget. The caller enforces them, by Process.Usage; here they

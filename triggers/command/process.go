@@ -322,11 +322,6 @@ func (p *Process) publish(u Usage) {
 	p.checkTasks(u.tasks)
 
 	p.mu.Lock()
-	hasChanged := u != p.usage
+	defer p.mu.Unlock()
 	p.usage = u
-	p.mu.Unlock()
-
-	if changed := p.view.call.UsageChanged; hasChanged && changed != nil {
-		changed()
-	}
 }

@@ -122,7 +122,7 @@ func (s *server) startCommand(d *protocol.Decoder) error {
 	s.command, s.beforeCommand = spec, s.used()
 	call := command.Call{
 		Host: s.host, Owner: s.host.Owner(), Meter: meter{s}, Lock: &s.hostMu, Dial: s.host.Dial,
-		Version: s.spec.Name + "@" + s.spec.Version, UsageChanged: s.stir,
+		Version: s.spec.Name + "@" + s.spec.Version,
 	}
 	return s.putCommandError(s.programs.start(spec, call))
 }

@@ -21,9 +21,8 @@
 //   - A compiled function starts only with an empty root, and is stopped between calls. That root
 //     has /dev/urandom, so its filter lets it open files, for reading only.
 //
-// The node polls CPU time, wall time and memory every 10 ms unless all invocations sleep, and
-// counts bytes and operations on every call. RLIMIT_DATA also limits memory, so that a huge
-// allocation fails at once.
+// The node polls CPU time, wall time and memory every 10 ms, and counts bytes and operations on
+// every call. RLIMIT_DATA also limits memory, so that a huge allocation fails at once.
 //
 // # Locks
 //

@@ -46,10 +46,6 @@ var (
 	errNoMemoryForAnother = errors.New("the machine has no memory left for one more function")
 )
 
-// isWatched reports whether the machine's memory is read while invocations use some bytes in all.
-// Most functions use so little that reading /proc/meminfo is not worthwhile.
-func (m *memory) isWatched(all int64) bool { return m.reserve > 0 && all >= m.reserve/2 }
-
 // relieve kills an invocation if memory is low and that would help.
 func (m *memory) relieve(active map[*watched]struct{}, now time.Time) {
 	var all int64
@@ -65,7 +61,8 @@ func (m *memory) relieve(active map[*watched]struct{}, now time.Time) {
 			youngest = w
 		}
 	}
-	if !m.isWatched(all) || youngest == nil || now.Sub(m.lastKill) < killCooldown {
+	// Most functions use so little memory that reading /proc/meminfo is not worthwhile.
+	if m.reserve == 0 || youngest == nil || all < m.reserve/2 || now.Sub(m.lastKill) < killCooldown {
 		return
 	}
 	if free, ok := m.free(); !ok || free >= m.reserve {

@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"os"
 	"sync"
 	"time"
 
@@ -10,7 +9,7 @@ import (
 )
 
 // monitorInterval is how often running workers are polled. An exceeded budget is noticed up to this
-// much later. See rest.go for workers that sleep.
+// much later.
 const monitorInterval = 10 * time.Millisecond
 
 // monitorIdleTicks is the number of ticks without a running worker after which the monitor's
@@ -32,7 +31,6 @@ type watched struct {
 	starved   time.Duration // time spent runnable but waiting for a CPU
 	polled    time.Time     // when the worker was last polled
 	polledCPU time.Duration // its CPU clock at that time
-	usedCPU   time.Duration // by the invocation and its programs until then
 
 	demotedProgram *command.Process // the program that yields to foreground work, or nil
 }
@@ -49,15 +47,12 @@ func (w *watched) kill(reason error) {
 // memory, and demotes workers during foreground work. Its goroutine runs only while there are
 // invocations.
 type monitor struct {
-	stirred chan struct{} // capacity 1; see stir
-
 	mu       sync.Mutex // only leaf locks are taken under it
 	active   map[*watched]struct{}
 	running  bool
 	priority priority
 	demoted  bool // workers currently yield to foreground work
 	machine  memory
-	signals  chan os.Signal // nil until the goroutine's first rest
 }
 
 func (m *monitor) add(w *watched) {
@@ -67,7 +62,6 @@ func (m *monitor) add(w *watched) {
 		m.active = map[*watched]struct{}{}
 	}
 	m.active[w] = struct{}{}
-	m.stir()
 	m.priority.apply(w.p, m.demoted)
 	if !m.running {
 		m.running = true
@@ -86,56 +80,31 @@ func (m *monitor) remove(w *watched) int64 {
 func (m *monitor) loop() {
 	tick := time.NewTicker(monitorInterval)
 	defer tick.Stop()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-
-	last := time.Now()
-	for idle, quiet := 0, 0; idle <= monitorIdleTicks; {
-		var rested time.Duration
-		if quiet >= quietTicks {
-			rested = m.restLocked()
+	idle, last := 0, time.Now()
+	for now := range tick.C {
+		m.mu.Lock()
+		var ran time.Duration
+		for w := range m.active {
+			ran += w.poll()
 		}
-		if rested == 0 {
-			m.mu.Unlock()
-			<-tick.C
-			m.mu.Lock()
-		}
-
-		now := time.Now()
-		ran := m.pollLocked(now, now.Sub(last)-rested)
+		m.machine.relieve(m.active, now)
+		m.demoted = m.priority.decide(now.Sub(last), ran, m.runnableLocked)
 		last = now
-
-		idle, quiet = idle+1, quiet+1
+		for w := range m.active {
+			m.priority.apply(w.p, m.demoted)
+			m.priority.applyToProgram(w, m.demoted)
+		}
+		idle++
 		if len(m.active) > 0 {
 			idle = 0
 		}
-		if ran >= wakingCPU {
-			quiet = 0
+		if idle > monitorIdleTicks {
+			m.running, m.demoted = false, false
+			m.mu.Unlock()
+			return
 		}
-		select {
-		case <-m.stirred:
-			quiet = 0
-		default:
-		}
+		m.mu.Unlock()
 	}
-
-	m.running, m.demoted = false, false
-	m.stopSignalsLocked()
-}
-
-// pollLocked polls all invocations, and returns the CPU time of their workers since the last poll.
-func (m *monitor) pollLocked(now time.Time, since time.Duration) (ran time.Duration) {
-	for w := range m.active {
-		ran += w.poll()
-	}
-	m.machine.relieve(m.active, now)
-
-	m.demoted = m.priority.decide(since, ran, m.runnableLocked)
-	for w := range m.active {
-		m.priority.apply(w.p, m.demoted)
-		m.priority.applyToProgram(w, m.demoted)
-	}
-	return ran
 }
 
 // runnableLocked reports whether any invocation is runnable.
@@ -174,11 +143,10 @@ func (w *watched) poll() (ran time.Duration) {
 	w.peak = max(w.peak, w.memory)
 	cpu, _ := w.p.cpu()
 	ran = w.account(cpu)
-	w.usedCPU = cpu - w.cpu + program.CPU
 	switch {
 	case w.peak > w.budget.Memory:
 		w.kill(&budgetError{Memory, formatSize(w.budget.Memory)})
-	case w.usedCPU > w.budget.CPU:
+	case cpu-w.cpu+program.CPU > w.budget.CPU:
 		w.kill(&budgetError{CPU, formatDuration(w.budget.CPU)})
 	case time.Since(w.started)-min(w.starved+program.Starved, (maxStarved-1)*w.budget.Wall) > w.budget.Wall:
 		w.kill(&budgetError{Wall, formatDuration(w.budget.Wall)})

@@ -98,7 +98,6 @@ func NewPool(opt Options) *Pool {
 		serial: rand.IntN(uidCount), // workers of two nodes that shared a user would share its limits
 	}
 	p.launcher.Store(newLauncher(&opt, p.spawner))
-	p.monitor.stirred = make(chan struct{}, 1)
 	p.monitor.priority.init(opt.Foreground)
 	p.monitor.machine.init()
 	return p

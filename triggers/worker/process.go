@@ -405,15 +405,14 @@ func (p *process) resident() int64 {
 // memory returns the memory in use beyond that of a blank worker, in bytes.
 func (p *process) memory() int64 { return max(0, p.resident()-p.baseline) }
 
-// cpuClock returns the ID of the worker's CPU clock: its complemented PID, shifted left by three
-// bits. The 2 selects user plus system time.
-func (p *process) cpuClock() int32 { return int32(^p.proc.Pid<<3 | 2) }
-
 // cpu returns the CPU time that the worker has used. It reports false if the worker has been waited
 // for.
 func (p *process) cpu() (time.Duration, bool) {
+	// The CPU clock ID of another process is its complemented PID, shifted left by three bits. The
+	// 2 selects user plus system time.
+	clock := int32(^p.proc.Pid<<3 | 2)
 	var ts unix.Timespec
-	if err := unix.ClockGettime(p.cpuClock(), &ts); err != nil {
+	if err := unix.ClockGettime(clock, &ts); err != nil {
 		return 0, false
 	}
 	return time.Duration(ts.Nano()), true

@@ -77,7 +77,6 @@ func (r *run) doWatched(ctx context.Context, watch *watched) (Outcome, error) {
 	watch.programs, watch.workMemory = programs, r.server.work.memory
 	watch.started, watch.polled = r.started, r.started
 	watch.cpu, watch.polledCPU = r.cpu, r.cpu
-	r.server.stir = r.pool.monitor.stir
 	r.pool.monitor.add(watch)
 	stop := context.AfterFunc(ctx, func() { watch.kill(context.Canceled) })
 	fresh := r.p.version == ""

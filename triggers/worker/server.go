@@ -51,7 +51,6 @@ type server struct {
 	beforeCommand wake.Budget    // what was used when that started
 	notes         notes
 	work          workFolder
-	stir          func() // see monitor.stir; nil if no monitor watches
 
 	read, written, ops atomic.Int64 // a program's file system counts too
 	files              map[uint64]openFile
@@ -522,9 +521,6 @@ func (s *server) countWrite(n int) error {
 		return err
 	}
 	s.written.Add(int64(n))
-	if s.stir != nil { // the work folder may grow
-		s.stir()
-	}
 	return nil
 }
 
