@@ -131,7 +131,7 @@ type Repetition struct {
 	// this copy add up.
 	Undecided string
 	// Overlap is nil unless the arrival is new in part, and such a call has had the rest. It is set
-	// only for a query about a call that adds up, and only under a rule with EventReady.
+	// only for a query about a call that adds up.
 	Overlap *Overlap
 }
 

@@ -24,7 +24,7 @@ type attempt struct {
 	pass    *gate.Pass // nil unless the call is queued
 	dryRun  bool       // it sends no HTTP request
 	entry   *funcapi.Entry
-	first   *fs.Tx // nil unless this is the second run of judgeOverlap; the changes of the first
+	rerun   *rerun // nil unless judgeOverlap has asked for this run
 
 	began  time.Time
 	host   *host.Host // nil until prepare has succeeded
@@ -34,7 +34,8 @@ type attempt struct {
 	facts  facts
 	// overlapping is the path of an arrival whose old bytes the run may have added again, or "".
 	overlapping string
-	resumes     bool // see fs.Ack.Resumes
+	oldFiles    []fs.Ino // the files with such bytes
+	resumes     bool     // see fs.Ack.Resumes
 	// keepsData says that cleanUp must not delete the stripes that the run has written.
 	keepsData bool
 
@@ -54,8 +55,8 @@ func (a *attempt) run(ctx context.Context) CallEnd {
 		return classify(f)
 	}
 
-	if a.first != nil {
-		if err := a.host.Continue(a.first); err != nil { // its commit would fail as well
+	if a.rerun != nil {
+		if err := a.host.Rerun(a.rerun.after, a.rerun.more); err != nil { // the first run's commit would fail as well
 			f.aborted = fs.E("call", fs.KindConflict, "", err)
 			return classify(f)
 		}
@@ -68,7 +69,7 @@ func (a *attempt) run(ctx context.Context) CallEnd {
 	case f.wasStopped():
 	case out.Failed():
 		a.examineFailure(ctx)
-	case a.first == nil:
+	case a.rerun == nil:
 		a.store(ctx)
 	}
 	return classify(f)

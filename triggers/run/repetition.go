@@ -4,9 +4,7 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/triggers/run/host"
-	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 const appendsLeftOut = "what this call has appended is left out, since an earlier call has handled this content"
@@ -67,43 +65,8 @@ func (a *attempt) handledEvents(ctx context.Context, addsUp bool) (ids []fs.Invo
 		}
 		isReleased := (inv.Retried() && inv.Stage() == fs.StageOverlap) || inv.GivenUp()
 		if rep.Overlap != nil && !isReleased && a.host.MayAddAgain(inv.Event.Path, *rep.Overlap) {
-			a.overlapping = inv.Event.Path
+			a.noteOverlap(&inv.Event, *rep.Overlap)
 		}
 	}
 	return ids, reason, nil
-}
-
-// judgeOverlap is for a run that is ready to commit, and may have added old bytes again. It runs
-// the function once more on top of those changes, without the network, and discards that second
-// run.
-func (a *attempt) judgeOverlap(ctx context.Context) CallEnd {
-	h, f := a.host, &a.facts
-	if h.KeepsItsInputs() {
-		second := &attempt{
-			runner: a.runner, trigger: a.trigger, prog: a.prog, call: a.call, pass: a.pass, dryRun: true,
-			entry: &funcapi.Entry{}, first: a.tx,
-		}
-		defer second.cleanUp(ctx)
-
-		end := second.run(ctx)
-		if second.facts.wasStopped() || second.facts.lostMetadata {
-			return end
-		}
-		// A function may fail because nothing is new, as a command does that writes no result.
-		hasDeclined := second.facts.outcome.Result == worker.Failed && second.host.HasReadTableOf(h)
-		if end.Kind == EndDone || hasDeclined {
-			addsAgain, remakes, err := h.Compare(second.host)
-			f.lostErr, a.resumes = err, !remakes
-			if err != nil || !addsAgain {
-				return classify(f)
-			}
-		}
-	}
-
-	if a.runner.conflicts(ctx, a.tx.Pre, nil) { // the two runs may have seen different tables
-		f.commitErr = fs.Errorf("commit", fs.KindConflict, "", "its reads conflicted with another change")
-	} else {
-		f.storeErr = h.RefuseOverlap(a.overlapping)
-	}
-	return classify(f)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // The bodies of functions that put the text of a file into /NAME.
@@ -49,6 +50,7 @@ func TestFileThatGrowsIsNotBookedAgain(t *testing.T) {
 	n := startNode(t)
 	n.deploy("book", booking(onFile, ""))
 	n.deployNamed("rewrites", onFile, rewritesTable)
+	n.deployNamed("atonce", "//wake:on arrive /in/*", rewritesTable)
 	n.deployNamed("declares", onFile+"\n//wake:overwrite /NAME", rewritesTable)
 	n.deployNamed("replaces", onFile, replacesRow)
 	n.deployNamed("tail", onFile, keepsPosition)
@@ -61,7 +63,7 @@ func TestFileThatGrowsIsNotBookedAgain(t *testing.T) {
 	n.script("printf tue >>mnt/in/a")
 	n.awaitFunctions(true)
 	for table, content := range map[string]string{
-		"book": "mon ", "rewrites": "mon", "afterwhole": "mon",
+		"book": "mon ", "rewrites": "mon", "atonce": "mon", "afterwhole": "mon",
 		"declares": "monmontue", "replaces": "montue", "tail": "montue", "tail.log": "calledcalled", "afterrest": "montue",
 	} {
 		n.expect(table, content)
@@ -70,7 +72,7 @@ func TestFileThatGrowsIsNotBookedAgain(t *testing.T) {
 	n.exits(exitAttention, "files rewrites --check", "has grown since", "//wake:overwrite /rewrites")
 	n.exits(exitAttention, "files afterwhole --check", "has grown since")
 
-	for _, name := range []string{"book", "rewrites", "afterwhole"} {
+	for _, name := range []string{"book", "rewrites", "atonce", "afterwhole"} {
 		n.ok("function", "retry", name)
 	}
 	n.ok("function", "wait")
@@ -78,6 +80,83 @@ func TestFileThatGrowsIsNotBookedAgain(t *testing.T) {
 
 	n.eachThenWait("printf a-new-file >in/a")
 	n.expect("afterwhole", "monmontuea-new-file")
+	n.says(exitOK, []string{"fsck"}, "clean")
+}
+
+// A function that skips the contents that it has seen changes nothing when it gets the same file
+// again, and yet books the old rows of a longer one.
+func TestFunctionMustKnowTheRowsOfAGrownFile(t *testing.T) {
+	const unlessSeen = `sum=$(sha256sum <"$1"); ! grep -qsF "$sum" seen || exit 0; echo "$sum" >>seen; `
+	const newRows = `done=$(cat lines 2>/dev/null || echo 0); wc -l <"$1" >lines; tail -n +$((done+1)) "$1" `
+	const addsToTotal = `awk -v n="$(cat total 2>/dev/null)" '{ n += $1 } END { print n }' >/tmp/total; ` +
+		`cp /tmp/total total; cp /tmp/total "$2/table"`
+	const stamps = `while read -r row; do echo "$row $(date +%N)"; done >>"$2/table"`
+	const refusesTwins = `[ -z "$(uniq -d "$1")" ] || exit 1; `
+	functions := map[string]struct {
+		script, table string
+		state         fs.FileState
+	}{
+		"sumrows":      {unlessSeen + `cat "$1" >>"$2/table"`, "1\n2\n", fs.FileFailed},
+		"sumstamps":    {unlessSeen + `cat "$1" | ` + stamps, "1\n2\n", fs.FileFailed},
+		"sumtotal":     {unlessSeen + `cat "$1" | ` + addsToTotal, "3\n", fs.FileFailed},
+		"sumstrict":    {refusesTwins + unlessSeen + `cat "$1" >>"$2/table"`, "1\n2\n", fs.FileFailed},
+		"sumconverts":  {unlessSeen + `sort -r "$1" >"$2/table"`, "3\n2\n1\n", fs.FileDone},
+		"linesrows":    {newRows + `>>"$2/table"`, "1\n2\n3\n", fs.FileDone},
+		"linesstamps":  {newRows + `| ` + stamps, "1\n2\n3\n", fs.FileDone},
+		"linestotal":   {newRows + `| ` + addsToTotal, "6\n", fs.FileDone},
+		"linesstrict":  {refusesTwins + newRows + `>>"$2/table"`, "1\n2\n3\n", fs.FileDone},
+		"keysinstamps": {`touch "$2/table"; cut -d' ' -f1 "$2/table" | grep -vxFf - "$1" | uniq | ` + stamps, "1\n2\n3\n", fs.FileDone},
+	}
+
+	n := startNode(t)
+	n.script("mkdir -p mnt/in")
+	for name, f := range functions {
+		saveFiles(t, n.dir, map[string]string{name + ".sh": f.script})
+		n.inFolder(strings.ReplaceAll(`wakefs function new NAME --in /in --out /NAME -- bash NAME.sh {file} {out}
+			wakefs function install ./NAME --allow --yes`, "NAME", name))
+	}
+	n.eachThenWait("seq 1 2 >in/a")
+	n.script("echo 3 >>mnt/in/a")
+	n.awaitFunctions(true)
+
+	for name, f := range functions {
+		n.wantStates(name, fileStates{"/in/a": f.state})
+		n.prints("cut -d' ' -f1 "+name+"/table", f.table)
+	}
+	n.says(exitOK, []string{"fsck"}, "clean")
+}
+
+// The file fills several stripes, and the functions' owner may only read it.
+func TestLargeGrownFileIsCheckedOnAFollower(t *testing.T) {
+	testkit.NeedRoot(t)
+	const keepsCopy = `seen, _ := c.ReadText("/out/NAME.seen")
+		if _, err := c.Copy(e.Path, "/out/NAME.seen"); err != nil {
+			return err
+		}
+		text, _ := c.ReadText("/out/NAME.seen")
+		if text == seen {
+			return nil
+		}
+		out, err := c.Append("/out/NAME")
+		if err != nil {
+			return err
+		}
+		out.WriteString(ADDED)
+		return out.Close()`
+	n := startFollower(t)
+	n.script("mkdir mnt/in; mkdir -m 777 mnt/out")
+	for name, added := range map[string]string{"whole": "text", "rest": "text[len(seen):]"} {
+		body := strings.NewReplacer("NAME", name, "ADDED", added).Replace(keepsCopy)
+		saveFiles(t, n.dir, map[string]string{name + ".go": handler("//wake:on ready /in/*", body)})
+		n.inFolder("wakefs function install ./" + name + ".go --owner 1503 --yes")
+	}
+
+	n.eachThenWait("seq 1500000 >in/a")
+	n.script("echo 1500001 >>mnt/in/a")
+	n.awaitFunctions(true)
+	n.wantStates("whole", fileStates{"/in/a": fs.FileFailed})
+	n.wantStates("rest", fileStates{"/in/a": fs.FileDone})
+	n.prints("seq 1500000 | cmp - out/whole && seq 1500001 | cmp - in/a && cmp in/a out/rest && cmp in/a out/rest.seen", "")
 	n.says(exitOK, []string{"fsck"}, "clean")
 }
 
@@ -105,6 +184,26 @@ func TestFolderWithALateFileIsNotBookedAgain(t *testing.T) {
 	}
 	n.exits(exitAttention, "files rewrites --check", "has grown since")
 	n.exits(exitAttention, "files afterjoin --check", "has grown since")
+}
+
+func TestFunctionMustKnowThePartsOfAFolder(t *testing.T) {
+	const bookUnlessSeen = `book() { sum=$(cat "$@" | sha256sum); grep -qsF "$sum" seen || { echo "$sum" >>seen; cat "$@"; }; }; `
+	n := startNode(t)
+	n.script("mkdir -p mnt/in/day")
+	for name, script := range map[string]string{
+		"together": `book "$1"/*.csv >>"$2"`, "each": `for part in "$1"/*.csv; do book "$part"; done >>"$2"`,
+	} {
+		saveFiles(t, n.dir, map[string]string{name + ".sh": bookUnlessSeen + script})
+		n.inFolder(strings.ReplaceAll(`wakefs function new NAME --in /in --out /NAME --flat --match done --needs . -- bash NAME.sh {dir} {out}/table
+			wakefs function install ./NAME --allow --yes`, "NAME", name))
+	}
+
+	n.eachThenWait("seq 1 2 >in/day/a.csv; date >in/day/done")
+	n.script("echo 3 >mnt/in/day/b.csv; date >mnt/in/day/done")
+	n.awaitFunctions(true)
+	n.prints("cat together/table each/table", "1\n2\n"+"1\n2\n3\n")
+	n.exits(exitAttention, "files together --check", "has grown since")
+	n.ok("function", "files", "each", "--check")
 }
 
 func TestRunOfAFolderWithALateFileBooksNothingTwice(t *testing.T) {

@@ -457,7 +457,7 @@ func TestWhichFilesHaveABookedBeginning(t *testing.T) {
 		"replaced":                         {first: "monday", change: func(c *clerk) { c.replace("/in/a", "monday!") }},
 		"it was empty":                     {change: extend},
 		"its call did nothing":             {first: "monday", converter: true, change: extend},
-		"without ready":                    {first: "monday", rule: fs.EventArrive, change: extend},
+		"without ready":                    {first: "monday", rule: fs.EventArrive, change: extend, want: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newClerk(t, fs.Match{Events: cmp.Or(test.rule, readyEvents), Globs: []string{"/in/**"}})

@@ -93,7 +93,7 @@ func (w *subscriber) mayOverlap(inv *fs.Invocation) bool {
 // overlap implements fs.Repetition.Overlap for the head n, which has the outcomes in list.
 func (w *subscriber) overlap(r kv.Reader, id ledgerID, inv *fs.Invocation, n *inode, list outcomes) (*fs.Overlap, error) {
 	p := inv.Event.Path
-	if !w.mayOverlap(inv) || !(n.IsDir() || w.matches(fs.EventReady, p)) {
+	if !w.mayOverlap(inv) {
 		return nil, nil
 	}
 	if inv.Event.Pass == 0 && slices.ContainsFunc(inv.Descent, overlaps) {

@@ -107,8 +107,14 @@ func (h *Host) Share(dst, src wake.HostFile, size int64) (int64, error) {
 		return 0, toScript(err)
 	}
 	to.noteContent()
-	n, err := client.CopyRange(h.ctx, from.f, 0, to.f, 0, size)
-	return n, toScript(err)
+
+	more := h.longer[from.f.Ino()] // no stripe has these bytes
+	n, err := client.CopyRange(h.ctx, from.f, 0, to.f, 0, size-int64(len(more)))
+	if err != nil || len(more) == 0 {
+		return n, toScript(err)
+	}
+	added, err := to.WriteAt(more, n)
+	return n + int64(added), err
 }
 
 // ReadWhole implements wake.Host.

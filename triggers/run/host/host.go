@@ -77,8 +77,9 @@ type Host struct {
 	reads   rebase.Reads
 	// setDirACL is set once the call has changed an ACL of a directory.
 	setDirACL bool
-	// inherited has the stripes of the earlier run; see Continue.
+	// inherited has the stripes of the earlier run, and longer the additions to files; see Rerun.
 	inherited map[fs.StripeID]bool
+	longer    Additions
 }
 
 // New begins a transaction with the rights of t. call is its first invocation, or 0.

@@ -13,9 +13,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// A call with an fs.Overlap gets bytes that an earlier call has added to some table. Nothing in one
-// run tells a function that adds them again from one that skips or replaces them. A second run on
-// top of the first does: all of its bytes are old, so only the former changes the table again.
+// This file finds the table of a call with an fs.Overlap, and compares it with the tables of the
+// further runs that package run makes (overlap.go there).
 
 // A weight says how likely an output that adds up is the table of a function.
 type weight uint8
@@ -78,9 +77,17 @@ func (h *Host) KeepsItsInputs() bool {
 	return true
 }
 
-// Continue begins the call with the changes of an earlier run, which the result of Fold has. It
-// must precede the call's reads. Abandon spares the data of those changes.
-func (h *Host) Continue(tx *fs.Tx) error {
+// Rerun begins the call with longer files, and with the changes of an earlier run unless tx is nil.
+// It must precede the call's reads. Abandon spares the data of those changes.
+func (h *Host) Rerun(tx *fs.Tx, more Additions) error {
+	if len(more) > 0 {
+		h.longer, h.batch.Speculation = more, &longerFiles{Speculation: h.view, more: more}
+		h.cache.remote = nil // its lookups would bypass that view
+	}
+	if tx == nil {
+		return nil
+	}
+
 	for _, op := range tx.Ops {
 		if commit, ok := op.(*fs.Commit); ok {
 			for _, st := range commit.Stripes {
@@ -99,23 +106,73 @@ func (h *Host) HasReadTableOf(first *Host) bool {
 	})
 }
 
-// Compare looks at a second run of the call. addsAgain says that it has changed a table. remakes
-// says that it has written another result again, at the same size.
-func (h *Host) Compare(second *Host) (addsAgain, remakes bool, err error) {
+// AddsAgain reports whether a second run, on top of this call, has added old bytes to a table.
+// direct is a run that has had the files of the second, but not the changes of this call.
+func (h *Host) AddsAgain(direct, second *Host) (bool, error) {
 	least := h.weightOf(h.table())
 	for _, out := range second.outputs.list {
-		isTable := second.weightOf(out) >= least && !second.replacesRows(out)
-		isResult := out.exists() && out.isFresh && out.hasData && !slices.ContainsFunc(out.paths, second.inState) &&
-			(second.weightOf(out) == noTable || second.isConversion(out))
-		remakes = remakes || (isResult && h.sizeAt(out.name()) == second.sizeAt(out.name()))
-		if !isTable {
+		if second.weightOf(out) < least || second.replacesRows(out) {
 			continue
 		}
-		if isSame, err := hasSameContent(h, second, out.name()); !isSame || err != nil {
-			return true, false, err
+
+		agrees, err := h.tablesAgree(direct, second, out.name())
+		if !agrees && err == nil && least == ofState && direct != h {
+			agrees, err = resultsAgree(direct, second) // the state may only list the contents that it has seen
+		}
+		if !agrees || err != nil {
+			return true, err
 		}
 	}
-	return false, remakes, nil
+	return false, nil
+}
+
+// tablesAgree reports whether the second run has left a table as this call or the direct run has.
+func (h *Host) tablesAgree(direct, second *Host, name string) (bool, error) {
+	size := h.sizeAt(name)
+	expected, added := direct.sizeAt(name)-size, second.sizeAt(name)-size
+
+	// Rows may have the time of their call, so only the length of what is appended can be compared.
+	// A function that adds everything again appends the last line at least twice.
+	const maxSlack = 32 // bytes
+	if added == 0 || (added > 0 && added <= expected+min(expected/2, maxSlack)) {
+		if isKept, err := beginsWith(second, h, name); isKept || err != nil {
+			return isKept, err
+		}
+	}
+	if direct == h || added != expected {
+		return false, nil
+	}
+	return beginsWith(second, direct, name)
+}
+
+// resultsAgree reports whether the second run has results, and the direct run has the same.
+func resultsAgree(direct, second *Host) (agree bool, err error) {
+	for _, name := range second.results() {
+		if direct.sizeAt(name) != second.sizeAt(name) {
+			return false, nil
+		}
+		if agree, err = beginsWith(second, direct, name); !agree {
+			break
+		}
+	}
+	return agree, err
+}
+
+// Remakes reports whether a second run has written a result of this call again, at the same size.
+func (h *Host) Remakes(second *Host) bool {
+	return slices.ContainsFunc(second.results(), func(name string) bool { return h.sizeAt(name) == second.sizeAt(name) })
+}
+
+// results returns the paths of the files that a call has written whole, apart from its state and
+// its tables.
+func (h *Host) results() (names []string) {
+	for _, out := range h.outputs.list {
+		isWhole := out.exists() && out.isFresh && out.hasData && !slices.ContainsFunc(out.paths, h.inState)
+		if isWhole && (h.weightOf(out) == noTable || h.isConversion(out)) {
+			names = append(names, out.name())
+		}
+	}
+	return names
 }
 
 // sizeAt returns the size of the file at a path in bytes, or -1.
@@ -127,12 +184,12 @@ func (h *Host) sizeAt(name string) int64 {
 	return a.Size
 }
 
-// hasSameContent compares the files that two calls have at a path.
-func hasSameContent(first, second *Host, name string) (bool, error) {
+// beginsWith reports whether the file that one call has at a path begins with that of another.
+func beginsWith(whole, beginning *Host, name string) (bool, error) {
 	const blockSize = 1 << 20
 	var files [2]*client.Handle
 	var sizes [2]int64
-	for i, h := range []*Host{first, second} {
+	for i, h := range []*Host{beginning, whole} {
 		ino := h.inoAt(name)
 		if ino == 0 {
 			return false, nil
@@ -150,10 +207,10 @@ func hasSameContent(first, second *Host, name string) (bool, error) {
 
 	size := sizes[0]
 	blocks := [2][]byte{make([]byte, min(size, blockSize)), make([]byte, min(size, blockSize))}
-	for off := int64(0); off < size && sizes[1] == size; off += blockSize {
+	for off := int64(0); off < size && sizes[1] >= size; off += blockSize {
 		for i, f := range files {
 			blocks[i] = blocks[i][:min(size-off, blockSize)]
-			if n, err := f.ReadAt(first.ctx, blocks[i], off); n < len(blocks[i]) {
+			if n, err := f.ReadAt(whole.ctx, blocks[i], off); n < len(blocks[i]) {
 				return false, cmp.Or(err, io.ErrUnexpectedEOF)
 			}
 		}
@@ -161,7 +218,7 @@ func hasSameContent(first, second *Host, name string) (bool, error) {
 			return false, nil
 		}
 	}
-	return sizes[1] == size, nil
+	return sizes[1] >= size, nil
 }
 
 // RefuseOverlap returns the *UnsafeError for a call that may add the old bytes of a file again.
