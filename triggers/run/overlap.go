@@ -11,13 +11,13 @@ import (
 )
 
 // A call with an fs.Overlap gets bytes that an earlier call has added to some table. Nothing in one
-// run tells a function that adds them again from one that skips or replaces them. Two further runs
-// do, in which each file with old bytes is longer by one line. The second run begins on top of the
-// first, and the direct run in its place. A function that knows which rows or parts it has seen
-// leaves the same table in both. A function that only knows which whole deliveries it has seen does
-// not, but would without the added lines.
+// run tells a function that adds them again from one that skips or replaces them. Further runs do,
+// which have no network and are discarded:
 //
-// The further runs have no network, and are discarded.
+//  1. A second run on top of the first has only old bytes, so it must leave the table as it is.
+//  2. A function that only knows which whole deliveries it has seen passes that test. So each file
+//     with old bytes gets one more line, and the second run is repeated. It must leave the same
+//     table as a direct run, which has the longer files too, but not the changes of the first.
 
 // A rerun describes a further run.
 type rerun struct {
@@ -31,7 +31,7 @@ type overlapVerdict int
 const (
 	addsAgain overlapVerdict = iota
 	addsOnce
-	refusesLine // the function has failed on the added line
+	refusesLine // the function has failed on the added line, or rejected its file
 )
 
 // noteOverlap notes an arrival whose old bytes the run may have added again.
@@ -48,14 +48,9 @@ func (a *attempt) noteOverlap(e *fs.Event, old fs.Overlap) {
 func (a *attempt) judgeOverlap(ctx context.Context) CallEnd {
 	h, f := a.host, &a.facts
 	if h.KeepsItsInputs() {
-		var more host.Additions
-		if more, f.lostErr = h.LastLines(a.oldFiles); f.lostErr != nil {
-			return classify(f)
-		}
-
-		verdict, stopped := a.compareRuns(ctx, more)
-		if verdict == refusesLine { // as in JSON, or because its key is taken
-			verdict, stopped = a.compareRuns(ctx, more.EmptyLines())
+		verdict, stopped := a.compareRuns(ctx, nil)
+		if verdict == addsOnce && f.lostErr == nil {
+			verdict, stopped = a.compareLongerRuns(ctx)
 		}
 		if stopped != nil {
 			return *stopped
@@ -73,6 +68,20 @@ func (a *attempt) judgeOverlap(ctx context.Context) CallEnd {
 	return classify(f)
 }
 
+// compareLongerRuns is compareRuns with a line that the function takes.
+func (a *attempt) compareLongerRuns(ctx context.Context) (verdict overlapVerdict, stopped *CallEnd) {
+	more, err := a.host.LastLines(a.oldFiles)
+	if a.facts.lostErr = err; len(more) == 0 {
+		return addsOnce, nil
+	}
+
+	verdict, stopped = a.compareRuns(ctx, more)
+	if verdict == refusesLine { // as in JSON, or because its key is taken
+		return a.compareRuns(ctx, more.EmptyLines())
+	}
+	return verdict, stopped
+}
+
 // compareRuns makes the further runs. stopped is the end of one that the node has cut short.
 func (a *attempt) compareRuns(ctx context.Context, more host.Additions) (verdict overlapVerdict, stopped *CallEnd) {
 	direct := a
@@ -81,7 +90,7 @@ func (a *attempt) compareRuns(ctx context.Context, more host.Additions) (verdict
 		defer direct.cleanUp(ctx)
 		if end := direct.run(ctx); direct.facts.wasCutShort() {
 			return addsAgain, &end
-		} else if end.Kind != EndDone {
+		} else if end.Kind != EndDone || !direct.host.HasWrittenTableOf(a.host) {
 			return refusesLine, nil
 		}
 	}

@@ -100,6 +100,7 @@ func TestFunctionMustKnowTheRowsOfAGrownFile(t *testing.T) {
 		"sumstamps":    {unlessSeen + `cat "$1" | ` + stamps, "1\n2\n", fs.FileFailed},
 		"sumtotal":     {unlessSeen + `cat "$1" | ` + addsToTotal, "3\n", fs.FileFailed},
 		"sumstrict":    {refusesTwins + unlessSeen + `cat "$1" >>"$2/table"`, "1\n2\n", fs.FileFailed},
+		"sumignores":   {strings.Replace(refusesTwins, "exit 1", "exit 0", 1) + unlessSeen + `cat "$1" >>"$2/table"`, "1\n2\n", fs.FileFailed},
 		"sumconverts":  {unlessSeen + `sort -r "$1" >"$2/table"`, "3\n2\n1\n", fs.FileDone},
 		"linesrows":    {newRows + `>>"$2/table"`, "1\n2\n3\n", fs.FileDone},
 		"linesstamps":  {newRows + `| ` + stamps, "1\n2\n3\n", fs.FileDone},

@@ -7,11 +7,13 @@
 // The rows of a log stay when it is removed, and follow it when it or its folder is renamed.
 //
 // The rule has arrive instead of ready, because the log of a program that was killed counts too.
+// A longer log replaces its row, and the directive overwrite spares the runs that would check that.
 //
 //wake:on arrive,folder ${In}/**/*.log{,.[0-9]*,-[0-9]*,.gz} !${In}/**/*.{bz2,xz,zst} !temporary
 //wake:on attrib ${In}/**
 //wake:allow read ${In}
 //wake:allow write ${Out}
+//wake:overwrite ${Out}
 //wake:budget cpu=300s wall=600s memory=64MiB read=4GiB write=64MiB ops=100000
 //wake:concurrency 4
 package logrollup

@@ -106,6 +106,12 @@ func (h *Host) HasReadTableOf(first *Host) bool {
 	})
 }
 
+// HasWrittenTableOf reports whether a direct run has changed the table of the first.
+func (h *Host) HasWrittenTableOf(first *Host) bool {
+	name := first.table().name()
+	return slices.ContainsFunc(h.outputs.list, func(out *output) bool { return out.name() == name })
+}
+
 // AddsAgain reports whether a second run, on top of this call, has added old bytes to a table.
 // direct is a run that has had the files of the second, but not the changes of this call.
 func (h *Host) AddsAgain(direct, second *Host) (bool, error) {
