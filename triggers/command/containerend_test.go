@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -63,6 +64,25 @@ var endings = []struct{ name, user, script, result, failure string }{
 		result: "response\n",
 	},
 
+	{name: "a listener that appends rows", script: `self act rows r 3 0s & ready`, result: "1\n2\n3\n"},
+	{name: "a listener before its first row", script: `self act rows r 3 2s & ready`, result: "1\n2\n3\n"},
+	{name: "a listener with a timerfd", script: `self act tick >r & ready`, result: "late\n"},
+	{
+		name:   "a listener that waits for a server",
+		script: `self act delay unix @s & ready; self act forward unix @s >r & ready`, result: "response\n",
+	},
+	{
+		name: "a client with pipes",
+		script: `mkfifo /tmp/q /tmp/a; self act respond </tmp/q >/tmp/a &
+			(echo request >&3; cat <&4 >r) 3>/tmp/q 4</tmp/a & ready`,
+		result: "request\n",
+	},
+	{name: "an idle server with a timer", script: `self act poll pid >r & ready`, result: "listening\n"},
+	{name: "a heartbeat outside the volumes", script: `echo whole >r; self act rows /tmp/log 1000 0s & ready`, result: "whole\n"},
+
+	{name: "rows without an end", script: `self act rows r 1000 0s & ready`, failure: "or kill the job there"},
+	{name: "rows in an open file", script: `self act rows - 1000 0s >r & ready`, failure: `"self"`},
+	{name: "rows for a filter", script: `self act rows - 1000 0s | tac >r & ready`, failure: `"self"`},
 	{name: "a launcher with a near timer", script: `self act launch 1s 'exec self act serve tcp 127.0.0.1:80' & ready`, failure: `"self"`},
 	{name: "a launcher without a port", script: `self act launch 1000s 'exec self act serve unix @s' & ready`, failure: `"self"`},
 	{name: "helpers without a port", script: `self act lead unix @s & ready`, failure: `"self"`},
@@ -98,13 +118,84 @@ func testEnd(t *testing.T, c *containerWorld) {
 func init() {
 	actions["serve"], actions["doze"] = serve, doze
 	actions["delay"], actions["launch"], actions["lead"], actions["help"] = delay, launch, lead, help
-	actions["ask"] = func(a []string) error {
-		server, err := net.Dial(a[0], a[1])
-		if err != nil {
+	actions["ask"], actions["forward"], actions["respond"] = ask, listening(ask), listening(respond)
+	actions["rows"], actions["tick"], actions["poll"] = listening(rows), listening(tick), listening(poll)
+}
+
+// listening gives an action a socket, at which no client ever arrives.
+func listening(action func([]string) error) func([]string) error {
+	return func(a []string) error {
+		l, err := net.Listen("unix", "@unused")
+		if err := errors.Join(err, sayReady()); err != nil {
 			return err
 		}
-		return second(io.Copy(os.Stdout, server))
+		defer l.Close()
+		return action(a)
 	}
+}
+
+// ask prints the response of the server at a network and address.
+func ask(a []string) error {
+	server, err := net.Dial(a[0], a[1])
+	if err != nil {
+		return err
+	}
+	return second(io.Copy(os.Stdout, server))
+}
+
+// respond prints the first line of its input after a while.
+func respond([]string) error {
+	var request string
+	if _, err := fmt.Scanln(&request); err != nil {
+		return err
+	}
+	time.Sleep(2 * time.Second)
+	return second(fmt.Println(request))
+}
+
+// rows appends a row each second. Its arguments are the file, or "-" for its output, the number of
+// rows, and the time before the first row.
+func rows(a []string) error {
+	count, badCount := strconv.Atoi(a[1])
+	pause, badPause := time.ParseDuration(a[2])
+	err := errors.Join(badCount, badPause)
+	for row := 1; row <= count && err == nil; row++ {
+		time.Sleep(pause)
+		pause, err = time.Second, appendRow(a[0], row)
+	}
+	return err
+}
+
+func appendRow(name string, row int) error {
+	if name == "-" {
+		return second(fmt.Println(row))
+	}
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o666)
+	if err != nil {
+		return err
+	}
+	return errors.Join(second(fmt.Fprintln(f, row)), f.Close())
+}
+
+// tick prints its result after a wait that has no timeout of its own.
+func tick([]string) error {
+	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK)
+	if err != nil {
+		return err
+	}
+	if err := unix.TimerfdSettime(fd, 0, &unix.ItimerSpec{Value: unix.Timespec{Sec: 2}}, nil); err != nil {
+		return err
+	}
+	return errors.Join(second(os.NewFile(uintptr(fd), "timer").Read(make([]byte, 8))), second(fmt.Println("late")))
+}
+
+// poll writes a pid file and a line of its log, and then only wakes up twice a second.
+func poll(a []string) error {
+	err := errors.Join(appendRow(a[0], os.Getpid()), second(fmt.Println("listening")))
+	for err == nil {
+		time.Sleep(time.Second / 2)
+	}
+	return err
 }
 
 func sayReady() error { return os.WriteFile("/tmp/ready", nil, 0) }

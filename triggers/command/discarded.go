@@ -39,7 +39,12 @@ func noteKilled(l sandboxinit.Leftovers) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("has ended while %s still ran, which was killed", someOf(names, len(names)))
+
+	note := fmt.Sprintf("has ended while %s still ran, which was killed", someOf(names, len(names)))
+	if l.WereWatched {
+		note += " after ten seconds without output; to save that time, let the command kill it"
+	}
+	return note
 }
 
 func errKilled(l sandboxinit.Leftovers) error {

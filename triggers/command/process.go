@@ -242,6 +242,8 @@ func (p *Process) awaitResult() {
 			p.relay.serve(fds[0], m.Destination)
 		case m.Tree != "":
 			p.machine.trees = append(p.machine.trees, machineTree{m.Tree, fds[0]})
+		case m.AsksChanges:
+			p.reportChanges()
 		case m.IPCLists:
 			p.unnamed = &unnamedMemory{ipcLists: fds}
 		case m.Watched:
@@ -256,6 +258,18 @@ func (p *Process) awaitResult() {
 			p.dirs = fds
 			sample()
 		}
+	}
+}
+
+// reportChanges responds to Message.AsksChanges.
+func (p *Process) reportChanges() {
+	p.view.call.Lock.Lock()
+	changes := p.view.changes
+	p.view.call.Lock.Unlock()
+
+	response := fmt.Append(nil, changes, p.streams.captured.Load())
+	if err := sandboxinit.SendTo(int(p.socket.Fd()), response); err != nil {
+		p.fail(fmt.Errorf("respond to the sandbox: %w", err))
 	}
 }
 

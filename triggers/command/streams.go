@@ -3,6 +3,7 @@ package command
 import (
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -35,6 +36,8 @@ type streams struct {
 	input   chan []byte // capacity 1; an empty slice ends the input
 	closing chan struct{}
 	once    sync.Once
+
+	captured atomic.Int64 // bytes of a standard output that is apart from the errors, as a result is
 }
 
 // open creates the pipes and returns the program's ends, also after an error. They belong to owner,
@@ -113,6 +116,9 @@ func (s *streams) drain(pipe *os.File, kind EventKind) {
 	small := 0
 	for {
 		n, err := pipe.Read(buf)
+		if kind == Stdout && s.stderr != nil {
+			s.captured.Add(int64(n))
+		}
 		if err != nil || !s.send(Event{kind, append([]byte(nil), buf[:n]...)}) {
 			return
 		}

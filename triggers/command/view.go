@@ -53,6 +53,7 @@ type view struct {
 	usedMount bool            // it has followed the terminal's mount point
 	readInput bool            // it has read the first of from, or a file in that folder
 	reads     uint64          // how many reads it has made, as a clock for findLoss
+	changes   uint64          // how often it has opened a file for writing, or made or removed a name
 	failed    bool            // every further change is refused
 }
 

@@ -91,6 +91,7 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 			return v.status(err)
 		}
 		flag = readWrite
+		v.changes++
 	}
 	if v.onlyAppends(n, in.Flags) {
 		flag, n.newAppender = wake.OpenWrite, true

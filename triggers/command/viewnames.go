@@ -52,6 +52,7 @@ func (v *view) mayName(dir *node, name string) (string, error) {
 	if err := v.countOp(); err != nil {
 		return "", err
 	}
+	v.changes++
 	if old := dir.children[name]; old != nil {
 		return p, old.mayChange()
 	}
@@ -212,6 +213,7 @@ func (v *view) mayRemove(dir *node, name string) (*node, error) {
 	if err := v.countOp(); err != nil {
 		return nil, err
 	}
+	v.changes++
 	if err := v.holdSources(n); err != nil {
 		return nil, err
 	}

@@ -11,17 +11,25 @@ import (
 // do. Here that must not commit half a result. So the rule is: only idle servers are killed, and
 // every other process must end by itself, or the call fails. servers.go tells the two apart.
 //
-// Servers are killed when no process is left that could be a client. A process that reads their
-// output, as in `exec > >(gzip >out)`, then gets the end of its input, and finishes.
+// Servers are killed together, when no process is left that could be a client. A process that reads
+// their output, as in `exec > >(gzip >out)`, then gets the end of its input, and finishes.
 //
-// The call's budget bounds the time in which a process is busy, and jobGrace the rest.
+// No look at one moment shows that a server is idle. A program between two rows of its result has
+// the same sockets, files and past writes as a server with a log. So the servers are idle only if
+//
+//  1. no process has a timer within jobGrace, so that none can go on or wake another (timers.go), or
+//  2. their timers have run for jobGrace, and nothing was written to a result (progress.go).
+//
+// Servers that do write are at work, and that time counts as a job's. The call's budget bounds the
+// time in which a process is busy, and jobGrace the time in which jobs wait.
 
 // minLookInterval is the time between the first looks at the processes. Later looks are rarer.
 const minLookInterval = 50 * time.Millisecond
 
 // endContainer is awaitLeftovers for a container. If it returns a job, the call must fail.
 func endContainer(c child, view uint64) (killed Leftovers, err error) {
-	for pause, waited := leftoverGrace, time.Duration(0); ; pause = max(minLookInterval, waited/10) {
+	var clock endClock
+	for pause := leftoverGrace; ; pause = clock.nextPause() {
 		for end := time.Now().Add(pause); time.Now().Before(end); {
 			if alone, err := c.isAlone(leftoverPoll); alone || err != nil {
 				return killed, err
@@ -33,9 +41,19 @@ func endContainer(c child, view uint64) (killed Leftovers, err error) {
 			continue
 		}
 
-		waited += pause
 		servers, jobs := left.divide()
-		if waited > jobGrace {
+		areIdle := len(jobs) == 0 && len(servers) > 0
+		if areIdle && left.mayWakeUp() {
+			now, err := readProgress(left.without(servers), view)
+			if err != nil {
+				return killed, err
+			}
+			areIdle = clock.watch(now, pause)
+		} else {
+			clock.waited += pause
+		}
+
+		if clock.waited > jobGrace {
 			if len(jobs) == 0 {
 				jobs = left
 			}
@@ -43,10 +61,35 @@ func endContainer(c child, view uint64) (killed Leftovers, err error) {
 			return killed, killAll(c)
 		}
 
-		if len(jobs) == 0 && len(servers) > 0 && left.isUnchanged() && killIdle(servers, view) {
-			killed.Servers = servers.names()
+		if areIdle && left.isUnchanged() && killIdle(servers, view) {
+			killed.Servers, killed.WereWatched = servers.names(), clock.quiet > 0
 		}
 	}
+}
+
+// An endClock divides the time since the command's end in which no process was busy.
+type endClock struct {
+	waited   time.Duration // for jobs
+	quiet    time.Duration // for servers with timers, since the last progress
+	progress progress
+}
+
+// watch adds a pause in which only servers were left, and reports whether those are idle.
+func (c *endClock) watch(now progress, pause time.Duration) (areIdle bool) {
+	switch {
+	case !now.equal(c.progress):
+		c.waited, c.quiet, c.progress = c.waited+c.quiet+pause, 0, now
+	case c.quiet > jobGrace: // they ran during each look that would have killed them
+		c.waited += pause
+	default:
+		c.quiet += pause
+	}
+	return c.quiet > jobGrace
+}
+
+func (c *endClock) nextPause() time.Duration {
+	quietLeft := jobGrace - c.quiet
+	return max(minLookInterval, c.waited/10, min(c.quiet/10, quietLeft))
 }
 
 // killIdle kills servers, unless one has opened a result since the last look.

@@ -67,6 +67,8 @@ type Message struct {
 	Watched bool `json:",omitempty"`
 	// If this is set, it carries the files of /proc/sysvipc.
 	IPCLists bool `json:",omitempty"`
+	// If this is set, the node responds with a text that differs after each change to a result.
+	AsksChanges bool `json:",omitempty"`
 
 	Done     bool               `json:",omitempty"`
 	Landlock bool               `json:",omitempty"` // it was in force

@@ -11,11 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file tells the idle servers among a container's leftovers from its jobs, by what the kernel
+// This file tells the servers among a container's leftovers from its jobs, by what the kernel
 // says. A process that cannot be shown to be a server, or to wait for another process, is a job.
 //
 // A server has a listening socket, or descends from a process that has one and is not a client. It
-// is idle if none of its threads is busy or sleeps, and it has no result open. A parent that only
+// is a job while one of its threads is busy or sleeps, or it has a result open. A parent that only
 // waits for servers counts as a server. So do `sleep` and `tail -f` where they keep a container
 // alive: the kernel shows nothing that tells those from a job, but what the two programs do is
 // known.
@@ -29,7 +29,7 @@ type role int
 
 const (
 	job     role = iota // it must end by itself, and the servers stay meanwhile
-	server              // it is killed
+	server              // it is killed once it is idle
 	passive             // it must end by itself, but may wait until the servers are killed
 )
 
@@ -40,6 +40,7 @@ type leftover struct {
 	args     []string
 	threads  map[string]thread // by their directories in /proc
 	result   string            // see openResult
+	hasTimer bool              // it may wake up by itself within jobGrace
 	children leftovers
 }
 
@@ -57,7 +58,7 @@ func lookAtLeftovers(view uint64) (left leftovers) {
 		args, _ := os.ReadFile(dir + "/cmdline") // without them it is a job
 		left = append(left, &leftover{
 			process: p, sockets: readSockets(p.id), args: strings.Split(string(args), "\x00"), threads: threads,
-			result: openResult(p.id, view),
+			result: openResult(p.id, view), hasTimer: hasNearTimer(dir, threads),
 		})
 	}
 
@@ -89,7 +90,7 @@ func (l leftovers) isUnchanged() bool {
 	return maps.Equal(before, now)
 }
 
-// divide returns the idle servers and the jobs. The remaining processes are passive.
+// divide returns the servers and the jobs. The remaining processes are passive.
 func (l leftovers) divide() (servers, jobs leftovers) {
 	roles, helpers := map[*leftover]role{}, l.helpers()
 	var visit func(p *leftover, isBelowServer bool)
@@ -157,6 +158,17 @@ func (l leftovers) helpers() map[int]bool {
 		}
 	}
 	return ids
+}
+
+// without returns the processes that are not among others.
+func (l leftovers) without(others leftovers) leftovers {
+	return slices.DeleteFunc(slices.Clone(l), func(p *leftover) bool { return slices.Contains(others, p) })
+}
+
+// mayWakeUp reports whether a timer may soon make any of the processes go on. One timer is enough,
+// because the other processes may wait for the one that has it.
+func (l leftovers) mayWakeUp() bool {
+	return slices.ContainsFunc(l, func(p *leftover) bool { return p.hasTimer && !p.writesNoFile() })
 }
 
 func (p *leftover) has(a activity) bool {

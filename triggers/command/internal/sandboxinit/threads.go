@@ -1,9 +1,7 @@
 package sandboxinit
 
 import (
-	"encoding/binary"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,6 +26,7 @@ const (
 // A thread is equal to an earlier value only if it has not run in between.
 type thread struct {
 	activity activity
+	hasTimer bool   // its wait has a timeout within jobGrace
 	switches string // how often it has left a CPU
 }
 
@@ -43,31 +42,35 @@ func readThreads(processDir string) map[string]thread {
 		switch {
 		case state == "" || state[0] == 'Z' || state[0] == 'X':
 		case state[0] == 'S':
-			threads[dir] = thread{readWait(processDir, dir), switches}
+			a, timeout := readWait(processDir, dir)
+			threads[dir] = thread{activity: a, hasTimer: timeout <= jobGrace, switches: switches}
 		case state[0] == 'T' || state[0] == 't':
-			threads[dir] = thread{sleeping, switches}
+			threads[dir] = thread{activity: sleeping, switches: switches}
 		default:
-			threads[dir] = thread{busy, switches}
+			threads[dir] = thread{activity: busy, switches: switches}
 		}
 	}
 	return threads
 }
 
-// readWait returns the activity of a thread that is blocked, from proc_pid_syscall(5).
-func readWait(processDir, dir string) activity {
+// readWait looks at a thread that is blocked, as in proc_pid_syscall(5).
+func readWait(processDir, dir string) (a activity, timeout time.Duration) {
 	text, _ := os.ReadFile(dir + "/syscall")
 	waitsIn, _ := os.ReadFile(dir + "/wchan")
 	if strings.HasPrefix(string(text), "running") || string(waitsIn) == "request_wait_answer" {
-		return busy
+		return busy, 0
 	}
 
-	var call int
-	var args [4]uint64
-	if _, err := fmt.Sscan(string(text), &call, &args[0], &args[1], &args[2], &args[3]); err != nil {
-		return sleeping
+	w := wait{dir: dir}
+	if _, err := fmt.Sscan(string(text), &w.call, &w.args[0], &w.args[1], &w.args[2], &w.args[3], &w.args[4]); err != nil {
+		return sleeping, 0
 	}
+	timeout = w.timeout()
+	return w.activity(processDir, timeout), timeout
+}
 
-	switch call {
+func (w wait) activity(processDir string, timeout time.Duration) activity {
+	switch w.call {
 	case unix.SYS_SYSINFO:
 		return busy
 	case unix.SYS_NANOSLEEP, unix.SYS_CLOCK_NANOSLEEP, unix.SYS_RESTART_SYSCALL:
@@ -76,46 +79,22 @@ func readWait(processDir, dir string) activity {
 		return writing
 	case unix.SYS_READ, unix.SYS_READV, unix.SYS_SPLICE:
 		var file unix.Stat_t
-		if unix.Stat(fmt.Sprint(dir, "/fd/", int32(args[0])), &file) == nil && file.Mode&unix.S_IFMT == unix.S_IFIFO {
+		if unix.Stat(fmt.Sprint(w.dir, "/fd/", int32(w.args[0])), &file) == nil && file.Mode&unix.S_IFMT == unix.S_IFIFO {
 			return readingPipe
 		}
 	case unix.SYS_WAIT4, unix.SYS_WAITID:
 		return awaitingOther
 	case unix.SYS_FUTEX:
-		if timeout := args[3]; timeout == 0 {
+		if w.args[3] == 0 {
 			return awaitingOther
-		} else if futexTimeout(dir, args[1], timeout) > jobGrace {
+		} else if timeout > jobGrace {
 			return awaitingLong
 		}
 	case unix.SYS_RT_SIGSUSPEND: // a shell's `wait`, but also timeout(1), which has a timer
-		if timers, err := os.ReadFile(processDir + "/timers"); err == nil && len(timers) == 0 {
-			return awaitingOther
+		if hasPOSIXTimer(processDir) {
+			return sleeping
 		}
-		return sleeping
+		return awaitingOther
 	}
 	return awaitingEvent
-}
-
-// futexTimeout reads the timeout of futex(2) from a thread's memory. It returns 0 if it cannot.
-func futexTimeout(dir string, operation, address uint64) time.Duration {
-	memory, err := os.Open(dir + "/mem")
-	if err != nil {
-		return 0
-	}
-	defer memory.Close()
-
-	var timeout, now unix.Timespec
-	if binary.Read(io.NewSectionReader(memory, int64(address), int64(binary.Size(timeout))), binary.NativeEndian, &timeout) != nil {
-		return 0
-	}
-
-	const command, wait, realtime = 0x7f, 0, 0x100 // only FUTEX_WAIT has a relative timeout
-	if operation&command != wait {
-		clock := int32(unix.CLOCK_MONOTONIC)
-		if operation&realtime != 0 {
-			clock = unix.CLOCK_REALTIME
-		}
-		_ = unix.ClockGettime(clock, &now) // the clock is valid
-	}
-	return time.Unix(timeout.Unix()).Sub(time.Unix(now.Unix()))
 }
