@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -78,6 +79,7 @@ var endings = []struct{ name, user, script, result, failure string }{
 		result: "request\n",
 	},
 	{name: "an idle server with a timer", script: `self act poll pid >r & ready`, result: "listening\n"},
+	{name: "a heartbeat in the call's log", script: `echo whole >r; self act rows - 1000 0s & ready`, result: "whole\n"},
 	{name: "a heartbeat outside the volumes", script: `echo whole >r; self act rows /tmp/log 1000 0s & ready`, result: "whole\n"},
 
 	{name: "rows without an end", script: `self act rows r 1000 0s & ready`, failure: "or kill the job there"},
@@ -113,6 +115,19 @@ func testEnd(t *testing.T, c *containerWorld) {
 			})
 		})
 	}
+
+	t.Run("rows in an output that is a result", func(t *testing.T) {
+		c := c.withOwnFiles(t)
+		p, err := c.launcher.Start(new(c.in(shell(prelude+`self act rows - 1000 0s & ready`))), c.call)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for p.Next(time.Hour).Kind != Ended {
+		}
+		if _, err := p.Wait(); err == nil || !strings.Contains(err.Error(), `"self"`) {
+			t.Errorf("the call ends with %v, want an error that names the server", err)
+		}
+	})
 }
 
 func init() {

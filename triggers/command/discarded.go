@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/wakefs/wakefs/triggers/command/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -41,8 +42,8 @@ func noteKilled(l sandboxinit.Leftovers) string {
 	}
 
 	note := fmt.Sprintf("has ended while %s still ran, which was killed", someOf(names, len(names)))
-	if l.WereWatched {
-		note += " after ten seconds without output; to save that time, let the command kill it"
+	if l.Watched >= time.Second {
+		note += fmt.Sprintf(" after %v without a result; to save that time, let the command kill it", l.Watched.Round(time.Second))
 	}
 	return note
 }

@@ -62,7 +62,7 @@ func endContainer(c child, view uint64) (killed Leftovers, err error) {
 		}
 
 		if areIdle && left.isUnchanged() && killIdle(servers, view) {
-			killed.Servers, killed.WereWatched = servers.names(), clock.quiet > 0
+			killed.Servers, killed.Watched = servers.names(), clock.quiet
 		}
 	}
 }

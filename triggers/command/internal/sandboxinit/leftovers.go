@@ -29,8 +29,8 @@ type Leftovers struct {
 	Servers []string `json:",omitempty"`
 	// Unfinished is a result that a server had open in a container; see containerend.go.
 	Unfinished string `json:",omitempty"`
-	// WereWatched says that the servers had timers, and so have delayed the end of a container.
-	WereWatched bool `json:",omitempty"`
+	// Watched is how long the timers of idle servers have delayed the end of a container.
+	Watched time.Duration `json:",omitempty"`
 }
 
 // A child is the process of a job, as the init process sees it.
