@@ -78,7 +78,8 @@ var endings = []struct{ name, user, script, result, failure string }{
 			(echo request >&3; cat <&4 >r) 3>/tmp/q 4</tmp/a & ready`,
 		result: "request\n",
 	},
-	{name: "an idle server with a timer", script: `self act poll pid >r & ready`, result: "listening\n"},
+	{name: "an idle server with a timer", script: `self act poll pid 0s >r & ready`, result: "listening\n"},
+	{name: "a late line of a log", script: `self act poll pid 2s >r & ready`, result: "listening\n"},
 	{name: "a heartbeat in the call's log", script: `echo whole >r; self act rows - 1000 0s & ready`, result: "whole\n"},
 	{name: "a heartbeat outside the volumes", script: `echo whole >r; self act rows /tmp/log 1000 0s & ready`, result: "whole\n"},
 
@@ -204,9 +205,12 @@ func tick([]string) error {
 	return errors.Join(second(os.NewFile(uintptr(fd), "timer").Read(make([]byte, 8))), second(fmt.Println("late")))
 }
 
-// poll writes a pid file and a line of its log, and then only wakes up twice a second.
+// poll writes a pid file and a line of its log after a delay, and then only wakes up twice a second.
 func poll(a []string) error {
-	err := errors.Join(appendRow(a[0], os.Getpid()), second(fmt.Println("listening")))
+	delay, err := time.ParseDuration(a[1])
+	time.Sleep(delay)
+
+	err = errors.Join(err, appendRow(a[0], os.Getpid()), second(fmt.Println("listening")))
 	for err == nil {
 		time.Sleep(time.Second / 2)
 	}

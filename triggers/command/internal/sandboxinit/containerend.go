@@ -77,8 +77,9 @@ type endClock struct {
 // watch adds a pause in which only servers were left, and reports whether those are idle.
 func (c *endClock) watch(now progress, pause time.Duration) (areIdle bool) {
 	switch {
-	case !now.equal(c.progress):
-		c.waited, c.quiet, c.progress = c.waited+c.quiet+pause, 0, now
+	case !now.equal(c.progress): // less than their sum, so that one late line of a log fails no call
+		c.waited += max(c.quiet, pause)
+		c.quiet, c.progress = 0, now
 	case c.quiet > jobGrace: // they ran during each look that would have killed them
 		c.waited += pause
 	default:
@@ -87,9 +88,10 @@ func (c *endClock) watch(now progress, pause time.Duration) (areIdle bool) {
 	return c.quiet > jobGrace
 }
 
+// nextPause grows, because the call pays for the CPU time of each look.
 func (c *endClock) nextPause() time.Duration {
 	quietLeft := jobGrace - c.quiet
-	return max(minLookInterval, c.waited/10, min(c.quiet/10, quietLeft))
+	return max(minLookInterval, c.waited/10, min(c.quiet/4, quietLeft))
 }
 
 // killIdle kills servers, unless one has opened a result since the last look.
