@@ -205,7 +205,7 @@ func tick([]string) error {
 	return errors.Join(second(os.NewFile(uintptr(fd), "timer").Read(make([]byte, 8))), second(fmt.Println("late")))
 }
 
-// poll writes a pid file and a line of its log after a delay, and then only wakes up twice a second.
+// poll writes a pid file and a line of its log after a delay, and then wakes up twice a second.
 func poll(a []string) error {
 	delay, err := time.ParseDuration(a[1])
 	time.Sleep(delay)

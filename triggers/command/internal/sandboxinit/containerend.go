@@ -17,7 +17,7 @@ import (
 // No look at one moment shows that a server is idle. A program between two rows of its result has
 // the same sockets, files and past writes as a server with a log. So the servers are idle only if
 //
-//  1. no process has a timer within jobGrace, so that none can go on or wake another (timers.go), or
+//  1. no process has a timer within jobGrace, so none can go on or wake another (timers.go), or
 //  2. their timers have run for jobGrace, and nothing was written to a result (progress.go).
 //
 // Servers that do write are at work, and that time counts as a job's. The call's budget bounds the
