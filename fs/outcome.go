@@ -133,6 +133,8 @@ type Repetition struct {
 	// Overlap is nil unless the arrival is new in part, and such a call has had the rest. It is set
 	// only for a query about a call that adds up.
 	Overlap *Overlap
+	// OldSize is how many bytes of the arrival's own file that call has had, or 0 if that is unknown.
+	OldSize int64
 }
 
 // An Overlap has the files of an arrival that hold bytes which an earlier call has had: a file that

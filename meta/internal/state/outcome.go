@@ -58,6 +58,7 @@ type outcome struct {
 	seen        fs.TxNum        // only for a unit: the last Tx that its call has seen (unit_unseen.go)
 	madeBy      fs.InvocationID // only for the entry of a source (outcome_remade.go)
 	original    original        // only for the entry of a copy (outcome_copies.go)
+	size        int64           // of the file in bytes, if its call may have added up (outcome_overlap.go)
 }
 
 // marks are further facts about an outcome. The values are stored.
@@ -150,8 +151,8 @@ func (o *outcome) append(b []byte) []byte {
 		b = fs.AppendBool(b, o.undone)
 		b = fs.AppendUint(b, o.link)
 		b = fs.AppendUint(b, o.marks)
-		isCopy := o.original.ino != 0
-		hasTail := o.overwritten != 0 || o.seen != 0 || o.madeBy != 0 || isCopy
+		hasEnd := o.original.ino != 0 || o.size != 0
+		hasTail := o.overwritten != 0 || o.seen != 0 || o.madeBy != 0 || hasEnd
 		if o.aside == 0 && !hasTail {
 			return b
 		}
@@ -160,11 +161,14 @@ func (o *outcome) append(b []byte) []byte {
 			return b
 		}
 		b = fs.AppendUint(fs.AppendUint(b, o.overwritten), o.seen)
-		if o.madeBy != 0 || isCopy {
+		if o.madeBy != 0 || hasEnd {
 			b = fs.AppendUint(b, o.madeBy)
 		}
-		if isCopy {
+		if hasEnd {
 			b = o.original.append(b)
+		}
+		if o.size != 0 {
+			b = fs.AppendInt(b, o.size)
 		}
 		return b
 	})
@@ -177,7 +181,7 @@ func (o *outcome) decode(d *fs.Decoder) {
 		version: r.String(), verdict: verdict(r.Uint()), reason: r.String(), undone: r.Bool(),
 		link: pathHash(r.Uint()), marks: marks(r.Uint()), aside: pathHash(r.Uint()), sentTo: r.String(),
 		overwritten: fs.Version(r.Uint()), seen: fs.TxNum(r.Uint()), madeBy: fs.InvocationID(r.Uint()),
-		original: decodeOriginal(&r),
+		original: decodeOriginal(&r), size: r.Int(),
 	}
 	join(d, &r)
 }
@@ -301,7 +305,7 @@ func (q *txQueue) amend(trigger string, n *inode, p string, change func(*outcome
 	change(&o)
 	o.ledger, o.link = s.id, link
 	if o.covers != before.covers && !before.coversContent(n) {
-		list = q.keepEarlier(trigger, list, n, before)
+		list = q.keepEarlier(trigger, list, n, before, &o)
 	}
 
 	list = slices.DeleteFunc(list, func(x outcome) bool { return x.ledger == s.id && (x.link == link || !n.hasLinks()) })

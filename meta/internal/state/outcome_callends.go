@@ -191,6 +191,9 @@ func (t *txn) outcomeOfCall(op *fs.Ack, inv *fs.Invocation, n *inode, reason str
 	if op.Certain {
 		o.marks |= markCertain
 	}
+	if n.IsRegular() && (inv.AddedUp || !op.Certain) {
+		o.size = n.Size
+	}
 	if op.Step == 0 && t.wroteNothing() {
 		o.marks |= markWroteNothing
 	}

@@ -47,7 +47,7 @@ func (l outcomes) once(w *subscriber, id ledgerID, n *inode) *outcome {
 // 0.10.0 made no marks. A call that wrote nothing may have left the file for its next name.
 func (l outcomes) markAddsUp(id ledgerID) {
 	for i := range l {
-		if l[i].ledger == id && l[i].marks&(markCertain|markWroteNothing) == 0 {
+		if (l[i].ledger == id || l[i].ledger == id.earlier()) && l[i].marks&(markCertain|markWroteNothing) == 0 {
 			l[i].marks |= markAddsUp
 		}
 	}
@@ -232,6 +232,9 @@ func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID, addsUp bool) 
 	rep.Remakes = rep.Call != 0 && s.mayRemake(&w)
 	if addsUp && rep.Call == 0 && err == nil {
 		rep.Overlap, err = w.overlap(r, s.id, &inv, n, list)
+	}
+	if last := list.beginningOf(s.id, n, markAddsUp); last != nil && rep.Overlap != nil {
+		rep.OldSize = last.size
 	}
 	return rep, wrapErr("repetition", trigger, err)
 }

@@ -12,17 +12,30 @@ import (
 // adds the old ones again. This file finds the old bytes for the runner (fs.Repetition.Overlap),
 // and tells later stages if a converter has had them again (fs.Ancestor.Overlaps).
 
-// hasBeginningOf reports whether a call of a ledger has had an earlier version of n, to which bytes
-// have only been added. The record of that call must have the marks in required.
-func (l outcomes) hasBeginningOf(id ledgerID, n *inode, required marks) bool {
-	return n.IsRegular() && slices.ContainsFunc(l, func(o outcome) bool {
+// hasHadBytes reports whether the entry is that of a call which still counts, and has done
+// something with a file that was not empty.
+func (o *outcome) hasHadBytes() bool {
+	return o.marks&(markEmpty|markIdle) == 0 && o.verdict == verdictDone && !o.undone
+}
+
+// beginningOf returns the entry of the last call of a ledger that has had an earlier version of n,
+// to which bytes have only been added, or nil. The entry must have the marks in required. It may be
+// one that has been set aside, as when a person has dropped a later arrival.
+func (l outcomes) beginningOf(id ledgerID, n *inode, required marks) (last *outcome) {
+	isHandled := slices.ContainsFunc(l, func(o outcome) bool { return o.ledger == id && o.isSuccessWith(n) })
+	for i := 0; i < len(l) && n.IsRegular(); i++ {
+		o := &l[i]
 		hasGrown := n.DataVersion > o.covers
+		isOfFile := o.ledger == id || (o.ledger == id.earlier() && o.marks&markPart == 0 && !isHandled)
+		isBeginning := isOfFile && o.hasHadBytes() && o.marks&required == required && hasGrown && n.Overwritten == o.overwritten
 		if o.isOfCopy(id) {
-			return n.Overwritten <= o.covers && (o.marks&markGrown != 0 || (o.call != 0 && hasGrown))
+			isBeginning = n.Overwritten <= o.covers && (o.marks&markGrown != 0 || (o.call != 0 && hasGrown))
 		}
-		hadBytes := o.marks&(required|markEmpty|markIdle) == required && o.verdict == verdictDone && !o.undone
-		return o.ledger == id && hadBytes && hasGrown && n.Overwritten == o.overwritten
-	})
+		if isBeginning && (last == nil || o.covers > last.covers) {
+			last = o
+		}
+	}
+	return last
 }
 
 // userOfPart returns the call that has had the bytes of a part, or their beginning, or 0.
@@ -58,7 +71,7 @@ func (w *subscriber) oldParts(r kv.Reader, id ledgerID, parts []part) (old fs.Ov
 				return nil, false, err
 			}
 		}
-		if call != 0 || list.hasBeginningOf(id, n, 0) {
+		if call != 0 || list.beginningOf(id, n, 0) != nil {
 			old = append(old, p.ino)
 		}
 		hasNew = hasNew || call == 0 || !list.hasRecordOf(id.parts(), n)
@@ -71,7 +84,7 @@ func (w *subscriber) oldParts(r kv.Reader, id ledgerID, parts []part) (old fs.Ov
 // unit in which nothing is new has asked for its old bytes.
 func (w *subscriber) oldBytes(r kv.Reader, id ledgerID, e *fs.Event, n *inode, list outcomes, parts []part, required marks) (fs.Overlap, error) {
 	old, hasNew, err := w.oldParts(r, id, parts)
-	if n != nil && list.hasBeginningOf(id, n, required) {
+	if n != nil && list.beginningOf(id, n, required) != nil {
 		return append(old, n.Ino), err
 	}
 	if e.Pass != 0 && !hasNew {

@@ -130,10 +130,12 @@ func (t *txn) renewOutcomes(n, old *inode) error {
 const maxEarlier = 4
 
 // keepEarlier adds the record o of an overwritten version to the outcomes of n, if its call must
-// not be repeated when an undo restores that version.
-func (q *txQueue) keepEarlier(trigger string, list outcomes, n *inode, o outcome) outcomes {
+// not be repeated when an undo restores that version. It also does if n has only grown, and the
+// record next does not tell that a call has had the beginning.
+func (q *txQueue) keepEarlier(trigger string, list outcomes, n *inode, o outcome, next *outcome) outcomes {
 	w := q.m.named(trigger)
-	if w == nil || !n.IsRegular() || !o.isUnrepeatable(w) {
+	hidesBeginning := o.hasHadBytes() && n.Overwritten == o.overwritten && !next.hasHadBytes()
+	if w == nil || !n.IsRegular() || !(o.isUnrepeatable(w) || hidesBeginning) {
 		return list
 	}
 	return list.withEarlier(o)
