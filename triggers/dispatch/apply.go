@@ -163,7 +163,7 @@ func (d *Dispatcher) describeFailure(x *execution, decision *retry.Decision) *fa
 
 	if nodes := d.noteFailedNode(x.call, &x.entry); f.dead {
 		f.report.Error += nodes
-		f.replaces = d.repeatedLetters(x.active.ctx, x.call, &x.trigger)
+		f.replaces = d.repeatedLetters(x.active.ctx, x.call, &x.trigger, decision.Stage)
 	}
 	return f
 }

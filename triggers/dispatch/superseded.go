@@ -181,11 +181,12 @@ func (d *Dispatcher) indexLateLetters(ctx context.Context, trigger string, pass 
 }
 
 // repeatedLetters returns the dead letters that those of a call replace. The event of a pass brings
-// nothing new, so a file has one letter, however many passes it fails.
-func (d *Dispatcher) repeatedLetters(ctx context.Context, call []fs.Invocation, t *fs.Trigger) (letters []fs.Invocation) {
+// nothing new, so a file has one letter, however many passes it fails. So has a file that keeps
+// growing. stage is that of the new letters.
+func (d *Dispatcher) repeatedLetters(ctx context.Context, call []fs.Invocation, t *fs.Trigger, stage fs.Stage) (letters []fs.Invocation) {
 	for i := range call {
 		e := &call[i].Event
-		if e.Pass == 0 {
+		if e.Pass == 0 && stage != fs.StageOverlap {
 			continue
 		}
 
@@ -193,7 +194,8 @@ func (d *Dispatcher) repeatedLetters(ctx context.Context, call []fs.Invocation, 
 		for _, id := range d.letters.at(&call[i]) {
 			old, err := d.o.Meta.Invocation(ctx, id)
 			isSame := old.Trigger == t.Name && old.Event.Type == e.Type && old.Event.Ino == e.Ino
-			if err == nil && old.Dead && isSame && id != call[i].ID && !admit.WasInterrupted(&old) {
+			isReplaced := e.Pass != 0 || old.Stage() == fs.StageOverlap
+			if err == nil && old.Dead && isSame && isReplaced && id != call[i].ID && !admit.WasInterrupted(&old) {
 				letters = append(letters, old)
 			}
 		}
