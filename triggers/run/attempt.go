@@ -26,16 +26,14 @@ type attempt struct {
 	entry   *funcapi.Entry
 	rerun   *rerun // nil unless judgeOverlap has asked for this run
 
-	began  time.Time
-	host   *host.Host // nil until prepare has succeeded
-	live   *LiveHost
-	tx     *fs.Tx      // the changes of a function that has succeeded
-	effect host.Effect // of those changes, if the call is queued
-	facts  facts
-	// overlapping is the path of an arrival whose old bytes the run may have added again, or "".
-	overlapping string
-	oldFiles    []fs.Ino // the files with such bytes
-	resumes     bool     // see fs.Ack.Resumes
+	began   time.Time
+	host    *host.Host // nil until prepare has succeeded
+	live    *LiveHost
+	tx      *fs.Tx      // the changes of a function that has succeeded
+	effect  host.Effect // of those changes, if the call is queued
+	facts   facts
+	overlap overlap
+	resumes bool // see fs.Ack.Resumes
 	// keepsData says that cleanUp must not delete the stripes that the run has written.
 	keepsData bool
 
@@ -56,7 +54,7 @@ func (a *attempt) run(ctx context.Context) CallEnd {
 	}
 
 	if a.rerun != nil {
-		if err := a.host.Rerun(a.rerun.after, a.rerun.more); err != nil { // the first run's commit would fail as well
+		if err := a.host.Rerun(a.rerun.after, a.rerun.files); err != nil { // the first run's commit would fail as well
 			f.aborted = fs.E("call", fs.KindConflict, "", err)
 			return classify(f)
 		}

@@ -1,7 +1,9 @@
 package run
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
@@ -12,114 +14,175 @@ import (
 
 // A call with an fs.Overlap gets bytes that an earlier call has added to some table. Nothing in one
 // run tells a function that adds them again from one that skips or replaces them. Further runs do,
-// which have no network and are discarded:
+// which have no network and are discarded. The call must pass three tests:
 //
 //  1. A second run on top of the first has only old bytes, so it must leave the table as it is.
-//  2. A function that only knows which whole deliveries it has seen passes that test. So each file
-//     with old bytes gets one more line, and the second run is repeated. It must leave the same
-//     table as a direct run, which has the longer files too, but not the changes of the first.
+//  2. A function that only knows which whole deliveries it has seen passes that. So each file with
+//     old bytes gets one more line, and the second run is repeated. It must leave the same table as
+//     a direct run, which has the longer files too, but not the changes of the first.
+//  3. A function whose position is new or lost passes both. So a direct run on the bytes that the
+//     earlier call has had must leave the table as it was.
+//
+// A log is no table if it gets as many lines when the files have no rows.
+
+// An overlap has the arrivals of a run whose old bytes it may have added again.
+type overlap struct {
+	path  string // of one of them; empty if there is none
+	files []fs.Ino
+	sizes map[fs.Ino]int64 // see fs.Repetition.OldSize
+}
+
+func (o *overlap) add(e *fs.Event, rep *fs.Repetition) {
+	o.path, o.files = e.Path, append(o.files, *rep.Overlap...)
+	if len(*rep.Overlap) == 0 {
+		o.files = append(o.files, e.Ino)
+	}
+
+	if o.sizes == nil {
+		o.sizes = map[fs.Ino]int64{}
+	}
+	if rep.OldSize > 0 {
+		o.sizes[e.Ino] = rep.OldSize
+	}
+}
 
 // A rerun describes a further run.
 type rerun struct {
-	after *fs.Tx // the changes of the first run; nil for the direct run
-	more  host.Additions
+	after *fs.Tx // the changes of the first run; nil for a direct run
+	files host.Resizes
 }
 
-// An overlapVerdict is what the further runs have shown.
-type overlapVerdict int
+// A cutShort is the end of a further run that says nothing about the function.
+type cutShort struct{ end CallEnd }
 
-const (
-	addsAgain overlapVerdict = iota
-	addsOnce
-	refusesLine // the function has failed on the added line, or rejected its file
-)
+func (*cutShort) Error() string { return "a further run was cut short" }
 
-// noteOverlap notes an arrival whose old bytes the run may have added again.
-func (a *attempt) noteOverlap(e *fs.Event, old fs.Overlap) {
-	a.overlapping = e.Path
-	if len(old) == 0 {
-		old = fs.Overlap{e.Ino}
-	}
-	a.oldFiles = append(a.oldFiles, old...)
-}
+// errLineRefused says that a function has failed on an added line, or has passed over its file.
+var errLineRefused = errors.New("the function does not take the added line")
 
 // judgeOverlap is for a run that is ready to commit, and may have added old bytes again. The call
 // fails unless the further runs show that it has not.
 func (a *attempt) judgeOverlap(ctx context.Context) CallEnd {
-	h, f := a.host, &a.facts
-	if h.KeepsItsInputs() {
-		verdict, stopped := a.compareRuns(ctx, nil)
-		if verdict == addsOnce && f.lostErr == nil {
-			verdict, stopped = a.compareLongerRuns(ctx)
-		}
-		if stopped != nil {
-			return *stopped
-		}
-		if verdict == addsOnce || f.lostErr != nil {
-			return classify(f)
-		}
+	f := &a.facts
+	isSafe, err := a.addsOnce(ctx)
+	if cut, ok := errors.AsType[*cutShort](err); ok {
+		return cut.end
 	}
 
-	if a.runner.conflicts(ctx, a.tx.Pre, nil) { // the runs may have seen different tables
+	switch {
+	case err != nil || isSafe:
+		f.lostErr = err
+	case a.runner.conflicts(ctx, a.tx.Pre, nil): // the runs may have seen different tables
 		f.commitErr = fs.Errorf("commit", fs.KindConflict, "", "its reads conflicted with another change")
-	} else {
-		f.storeErr = h.RefuseOverlap(a.overlapping)
+	default:
+		f.storeErr = a.host.RefuseOverlap(a.overlap.path)
 	}
 	return classify(f)
 }
 
-// compareLongerRuns is compareRuns with a line that the function takes.
-func (a *attempt) compareLongerRuns(ctx context.Context) (verdict overlapVerdict, stopped *CallEnd) {
-	more, err := a.host.LastLines(a.oldFiles)
-	if a.facts.lostErr = err; len(more) == 0 {
-		return addsOnce, nil
+func (a *attempt) addsOnce(ctx context.Context) (passed bool, err error) {
+	if !a.host.KeepsItsInputs() {
+		return false, nil
+	}
+	if passed, err = a.onlyLogsCalls(ctx); passed || err != nil {
+		return passed, err
 	}
 
-	verdict, stopped = a.compareRuns(ctx, more)
-	if verdict == refusesLine { // as in JSON, or because its key is taken
-		return a.compareRuns(ctx, more.EmptyLines())
+	if passed, err = a.agreesWithSecondRun(ctx, nil); passed {
+		passed, err = a.knowsRows(ctx)
 	}
-	return verdict, stopped
+	if passed {
+		passed, err = a.knowsEarlierCall(ctx)
+	}
+	return passed, err
 }
 
-// compareRuns makes the further runs. stopped is the end of one that the node has cut short.
-func (a *attempt) compareRuns(ctx context.Context, more host.Additions) (verdict overlapVerdict, stopped *CallEnd) {
+// onlyLogsCalls reports whether the call's tables are logs that do not grow with its files.
+func (a *attempt) onlyLogsCalls(ctx context.Context) (bool, error) {
+	if !a.host.HasOnlyLogs() {
+		return false, nil
+	}
+	files, err := a.host.WithoutRows(a.overlap.files)
+	if len(files) == 0 {
+		return false, err
+	}
+
+	direct := a.again(rerun{files: files})
+	defer direct.cleanUp(ctx)
+	if isDone, err := direct.runAgain(ctx); !isDone {
+		return false, err
+	}
+	return a.host.LogsAsManyLines(direct.host)
+}
+
+// knowsRows is test 2. A repeated line may break a format such as JSON, or a table's key.
+func (a *attempt) knowsRows(ctx context.Context) (bool, error) {
+	for _, lengthen := range []func([]fs.Ino) (host.Resizes, error){a.host.WithLastLineRepeated, a.host.WithEmptyLine} {
+		files, err := lengthen(a.overlap.files)
+		if len(files) == 0 {
+			return err == nil, err
+		}
+		if passed, err := a.agreesWithSecondRun(ctx, files); err != errLineRefused {
+			return passed, err
+		}
+	}
+	return false, nil
+}
+
+// agreesWithSecondRun is test 1, or with longer files test 2.
+func (a *attempt) agreesWithSecondRun(ctx context.Context, files host.Resizes) (bool, error) {
 	direct := a
-	if len(more) > 0 {
-		direct = a.again(rerun{more: more})
+	if len(files) > 0 {
+		direct = a.again(rerun{files: files})
 		defer direct.cleanUp(ctx)
-		if end := direct.run(ctx); direct.facts.wasCutShort() {
-			return addsAgain, &end
-		} else if end.Kind != EndDone || !direct.host.HasWrittenTableOf(a.host) {
-			return refusesLine, nil
+		if isDone, err := direct.runAgain(ctx); !isDone || !direct.host.HasWrittenTableOf(a.host) {
+			return false, cmp.Or(err, errLineRefused)
 		}
 	}
 
-	second := a.again(rerun{after: a.tx, more: more})
+	second := a.again(rerun{after: a.tx, files: files})
 	defer second.cleanUp(ctx)
-	end := second.run(ctx)
-	if second.facts.wasCutShort() {
-		return addsAgain, &end
+	isDone, err := second.runAgain(ctx)
+	if err != nil {
+		return false, err
 	}
 	// A function may fail because nothing is new, as a command does that writes no result.
 	hasDeclined := second.facts.outcome.Result == worker.Failed && second.host.HasReadTableOf(a.host)
-	if end.Kind != EndDone && !hasDeclined {
-		return addsAgain, nil
+	if !isDone && !hasDeclined {
+		return false, nil
 	}
 
-	again, err := a.host.AddsAgain(direct.host, second.host)
-	a.facts.lostErr, a.resumes = err, !direct.host.Remakes(second.host)
-	if again {
-		return addsAgain, nil
+	a.resumes = !direct.host.Remakes(second.host)
+	addsAgain, err := a.host.AddsAgain(direct.host, second.host)
+	return !addsAgain && err == nil, err
+}
+
+// knowsEarlierCall is test 3. A function that keeps nothing but its table has no position to lose.
+func (a *attempt) knowsEarlierCall(ctx context.Context) (bool, error) {
+	files, err := a.host.WithSizes(a.overlap.sizes)
+	if len(files) == 0 || !a.host.KeepsMoreThanATable() {
+		return err == nil, err
 	}
-	return addsOnce, nil
+
+	direct, before := a.again(rerun{files: files}), a.again(rerun{})
+	defer direct.cleanUp(ctx)
+	defer before.cleanUp(ctx)
+	if isDone, err := direct.runAgain(ctx); !isDone { // such a run changes nothing
+		return err == nil, err
+	}
+	if err := before.prepare(ctx); err != nil {
+		return false, &cutShort{endOfError(err)}
+	}
+	return direct.host.KeepsTablesOf(a.host, before.host)
 }
 
 // again returns an attempt for a further run of the call.
 func (a *attempt) again(r rerun) *attempt {
 	call := slices.Clone(a.call)
 	for i := range call {
-		call[i].Event.Size += int64(len(r.more[call[i].Event.Ino]))
+		if file, ok := r.files[call[i].Event.Ino]; ok {
+			call[i].Event.Size = file.Size()
+		}
 	}
 	return &attempt{
 		runner: a.runner, trigger: a.trigger, prog: a.prog, call: call, pass: a.pass, dryRun: true,
@@ -127,5 +190,11 @@ func (a *attempt) again(r rerun) *attempt {
 	}
 }
 
-// wasCutShort reports whether a further run says nothing about the function.
-func (f *facts) wasCutShort() bool { return f.wasStopped() || f.lostMetadata }
+// runAgain makes a further run. The error is a *cutShort.
+func (a *attempt) runAgain(ctx context.Context) (isDone bool, err error) {
+	end := a.run(ctx)
+	if a.facts.wasStopped() || a.facts.lostMetadata {
+		return false, &cutShort{end}
+	}
+	return end.Kind == EndDone, nil
+}

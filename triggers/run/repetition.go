@@ -65,7 +65,7 @@ func (a *attempt) handledEvents(ctx context.Context, addsUp bool) (ids []fs.Invo
 		}
 		isReleased := (inv.Retried() && inv.Stage() == fs.StageOverlap) || inv.GivenUp()
 		if rep.Overlap != nil && !isReleased && a.host.MayAddAgain(inv.Event.Path, *rep.Overlap) {
-			a.noteOverlap(&inv.Event, *rep.Overlap)
+			a.overlap.add(&inv.Event, &rep)
 		}
 	}
 	return ids, reason, nil

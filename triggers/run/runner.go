@@ -60,7 +60,7 @@ func (r *Runner) Attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 	defer a.cleanUp(ctx)
 
 	end := a.run(ctx)
-	if end.Kind == EndDone && a.overlapping != "" {
+	if end.Kind == EndDone && a.overlap.path != "" {
 		end = a.judgeOverlap(ctx)
 	}
 	if end.Kind == EndDone {

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -43,6 +44,14 @@ const (
 func (n *testNode) deployNamed(name, directives, body string) {
 	n.t.Helper()
 	n.deploy(name, strings.ReplaceAll(handler(directives, body), "NAME", name))
+}
+
+// installScript makes a function of a shell script, from /in to a folder with its name.
+func (n *testNode) installScript(name, script, args string, flags ...string) {
+	n.t.Helper()
+	saveFiles(n.t, n.dir, map[string]string{name + ".sh": script})
+	n.inFolder(fmt.Sprintf(`wakefs function new %[1]s --in /in --out /%[1]s %s -- bash %[1]s.sh %[3]s
+		wakefs function install ./%[1]s --allow --yes`, name, strings.Join(flags, " "), args))
 }
 
 func TestFileThatGrowsIsNotBookedAgain(t *testing.T) {
@@ -112,9 +121,7 @@ func TestFunctionMustKnowTheRowsOfAGrownFile(t *testing.T) {
 	n := startNode(t)
 	n.script("mkdir -p mnt/in")
 	for name, f := range functions {
-		saveFiles(t, n.dir, map[string]string{name + ".sh": f.script})
-		n.inFolder(strings.ReplaceAll(`wakefs function new NAME --in /in --out /NAME -- bash NAME.sh {file} {out}
-			wakefs function install ./NAME --allow --yes`, "NAME", name))
+		n.installScript(name, f.script, "{file} {out}")
 	}
 	n.eachThenWait("seq 1 2 >in/a")
 	n.script("echo 3 >>mnt/in/a")
@@ -125,6 +132,57 @@ func TestFunctionMustKnowTheRowsOfAGrownFile(t *testing.T) {
 		n.prints("cut -d' ' -f1 "+name+"/table", f.table)
 	}
 	n.says(exitOK, []string{"fsck"}, "clean")
+}
+
+func TestGrownFileStaysProtected(t *testing.T) {
+	const onFile = "//wake:on ready /in/*"
+	n := startNode(t)
+	n.deployNamed("book", onFile, rewritesTable)
+	n.eachThenWait("mkdir -p in; printf a >in/a", "printf b >in/b", "printf c >in/c")
+	grow := func(line string) {
+		t.Helper()
+		n.script("cd mnt/in; %s", line)
+		n.awaitFunctions(true)
+		n.expect("book", "abc")
+	}
+
+	grow("printf 1 >>a; printf 1 >>b")
+	grow("printf 2 >>a")
+	if dead := n.triggers()["book"].Dead; dead != 2 {
+		t.Errorf("two files have %d dead letters", dead)
+	}
+
+	n.ok("function", "dismiss", "book", "/in/a", "/in/b")
+	grow("printf 3 >>a; mv b renamed")
+	n.wantStates("book", fileStates{"/in/a": fs.FileFailed, "/in/renamed": fs.FileFailed, "/in/c": fs.FileDone})
+
+	// This version has no position for the files that the former has booked.
+	n.deployNamed("book", onFile, keepsPosition)
+	grow("printf 1 >>c")
+	n.exits(exitAttention, "files book --check", `"/in/c" has grown since`)
+}
+
+func TestLogOfCallsIsNoTable(t *testing.T) {
+	n := startNode(t)
+	n.script("mkdir -p mnt/in")
+	for name, script := range map[string]string{
+		"converts": `tr , ';' <"$1" >"$2/a.txt"; echo converted >>"$2/run.log"`,
+		"counts":   `wc -l <"$1" >>"$2/run.log"`,
+		"collects": `grep 1 "$1" >>"$2/run.log" || true`,
+		"both":     `cp "$1" "$2/a.txt"; cat "$1" >>"$2/run.log"`,
+	} {
+		n.installScript(name, script, "{file} {out}")
+	}
+
+	n.eachThenWait("echo 1,2 >in/a")
+	n.script("echo 3,4 >>mnt/in/a")
+	n.awaitFunctions(true)
+	n.expect("converts/a.txt", "1;2\n3;4\n")
+	for name, log := range map[string]string{"converts": "converted\nconverted\n", "counts": "1\n2\n", "collects": "1,2\n", "both": "1,2\n"} {
+		n.expect(name+"/run.log", log)
+	}
+	n.exits(exitAttention, "files collects --check", "has grown since")
+	n.exits(exitAttention, "files both --check", "has grown since")
 }
 
 // The file fills several stripes, and the functions' owner may only read it.
@@ -194,9 +252,7 @@ func TestFunctionMustKnowThePartsOfAFolder(t *testing.T) {
 	for name, script := range map[string]string{
 		"together": `book "$1"/*.csv >>"$2"`, "each": `for part in "$1"/*.csv; do book "$part"; done >>"$2"`,
 	} {
-		saveFiles(t, n.dir, map[string]string{name + ".sh": bookUnlessSeen + script})
-		n.inFolder(strings.ReplaceAll(`wakefs function new NAME --in /in --out /NAME --flat --match done --needs . -- bash NAME.sh {dir} {out}/table
-			wakefs function install ./NAME --allow --yes`, "NAME", name))
+		n.installScript(name, bookUnlessSeen+script, "{dir} {out}/table", "--flat --match done --needs .")
 	}
 
 	n.eachThenWait("seq 1 2 >in/day/a.csv; date >in/day/done")

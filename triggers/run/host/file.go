@@ -108,7 +108,7 @@ func (h *Host) Share(dst, src wake.HostFile, size int64) (int64, error) {
 	}
 	to.noteContent()
 
-	more := h.longer[from.f.Ino()] // no stripe has these bytes
+	more := h.resized[from.f.Ino()].Added // no stripe has these bytes
 	n, err := client.CopyRange(h.ctx, from.f, 0, to.f, 0, size-int64(len(more)))
 	if err != nil || len(more) == 0 {
 		return n, toScript(err)

@@ -77,9 +77,9 @@ type Host struct {
 	reads   rebase.Reads
 	// setDirACL is set once the call has changed an ACL of a directory.
 	setDirACL bool
-	// inherited has the stripes of the earlier run, and longer the additions to files; see Rerun.
+	// inherited has the stripes of the earlier run; see Rerun.
 	inherited map[fs.StripeID]bool
-	longer    Additions
+	resized   Resizes
 }
 
 // New begins a transaction with the rights of t. call is its first invocation, or 0.

@@ -43,18 +43,39 @@ func (h *Host) replacesRows(out *output) bool {
 	return slices.ContainsFunc(out.paths, h.function.Overwrites)
 }
 
-// table returns an output of the greatest weight to which a call may have added rows, or nil.
-func (h *Host) table() *output {
+// tables returns the outputs of the greatest weight to which a call may have added rows.
+func (h *Host) tables() []*output {
 	greatest := namedAsLog
 	for _, out := range h.outputs.list {
 		greatest = max(greatest, h.weightOf(out))
 	}
-	for _, out := range h.outputs.list {
-		if h.weightOf(out) == greatest && !h.replacesRows(out) {
-			return out
-		}
+	return slices.DeleteFunc(slices.Clone(h.outputs.list), func(out *output) bool {
+		return h.weightOf(out) != greatest || h.replacesRows(out)
+	})
+}
+
+// table returns the first of the tables, or nil.
+func (h *Host) table() *output {
+	if tables := h.tables(); len(tables) > 0 {
+		return tables[0]
 	}
 	return nil
+}
+
+// HasOnlyLogs reports whether the tables of a call, which must have one, are named as logs.
+func (h *Host) HasOnlyLogs() bool { return h.weightOf(h.table()) == namedAsLog }
+
+// KeepsMoreThanATable reports whether a call has changed several files that it had looked for or
+// keeps in its state, apart from logs. One of those may be a position.
+func (h *Host) KeepsMoreThanATable() bool {
+	kept := 0
+	for _, out := range h.outputs.list {
+		isKept := h.effectOn(out, false) != Repeats || slices.ContainsFunc(out.paths, h.inState)
+		if isKept && !logPath.MatchString(out.name()) {
+			kept++
+		}
+	}
+	return kept > 1
 }
 
 // MayAddAgain reports whether a call that has ended may have added the old bytes of the arrival at
@@ -77,11 +98,11 @@ func (h *Host) KeepsItsInputs() bool {
 	return true
 }
 
-// Rerun begins the call with longer files, and with the changes of an earlier run unless tx is nil.
+// Rerun begins the call with resized files, and with the changes of an earlier run unless tx is nil.
 // It must precede the call's reads. Abandon spares the data of those changes.
-func (h *Host) Rerun(tx *fs.Tx, more Additions) error {
-	if len(more) > 0 {
-		h.longer, h.batch.Speculation = more, &longerFiles{Speculation: h.view, more: more}
+func (h *Host) Rerun(tx *fs.Tx, files Resizes) error {
+	if len(files) > 0 {
+		h.resized, h.batch.Speculation = files, &resizedView{Speculation: h.view, files: files}
 		h.cache.remote = nil // its lookups would bypass that view
 	}
 	if tx == nil {
@@ -107,8 +128,9 @@ func (h *Host) HasReadTableOf(first *Host) bool {
 }
 
 // HasWrittenTableOf reports whether a direct run has changed the table of the first.
-func (h *Host) HasWrittenTableOf(first *Host) bool {
-	name := first.table().name()
+func (h *Host) HasWrittenTableOf(first *Host) bool { return h.hasWritten(first.table().name()) }
+
+func (h *Host) hasWritten(name string) bool {
 	return slices.ContainsFunc(h.outputs.list, func(out *output) bool { return out.name() == name })
 }
 
@@ -145,23 +167,64 @@ func (h *Host) tablesAgree(direct, second *Host, name string) (bool, error) {
 			return isKept, err
 		}
 	}
-	if direct == h || added != expected {
+	if direct == h {
 		return false, nil
 	}
-	return beginsWith(second, direct, name)
+	return hasSameContent(direct, second, name)
 }
 
 // resultsAgree reports whether the second run has results, and the direct run has the same.
 func resultsAgree(direct, second *Host) (agree bool, err error) {
 	for _, name := range second.results() {
-		if direct.sizeAt(name) != second.sizeAt(name) {
-			return false, nil
-		}
-		if agree, err = beginsWith(second, direct, name); !agree {
+		if agree, err = hasSameContent(direct, second, name); !agree {
 			break
 		}
 	}
 	return agree, err
+}
+
+// KeepsTablesOf reports whether a direct run has left the tables of the first as they are at a Host
+// without changes. A table that does not exist there has no old rows.
+func (h *Host) KeepsTablesOf(first, before *Host) (bool, error) {
+	for _, out := range first.tables() {
+		name := out.name()
+		if before.sizeAt(name) < 0 || !h.hasWritten(name) {
+			continue
+		}
+		if isKept, err := hasSameContent(before, h, name); !isKept {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// LogsAsManyLines reports whether a direct run has left as many whole lines in each table as this
+// call.
+func (h *Host) LogsAsManyLines(direct *Host) (bool, error) {
+	for _, out := range h.tables() {
+		name := out.name()
+		sizes := [2]int64{h.sizeAt(name), direct.sizeAt(name)}
+		common := min(sizes[0], sizes[1])
+		if !direct.hasWritten(name) || common <= 0 || max(sizes[0], sizes[1])-common > maxLine {
+			return false, nil
+		}
+
+		var lines [2]int
+		for i, run := range []*Host{h, direct} {
+			end, err := run.readRange(run.inoAt(name), max(0, common-maxLine), sizes[i])
+			if fs.KindOf(err) == fs.KindAccess { // the function may only append to it
+				return false, nil
+			}
+			if err != nil || !bytes.HasSuffix(end, []byte("\n")) {
+				return false, err
+			}
+			lines[i] = bytes.Count(end, []byte("\n"))
+		}
+		if lines[0] != lines[1] {
+			return false, nil
+		}
+	}
+	return true, nil
 }
 
 // Remakes reports whether a second run has written a result of this call again, at the same size.
@@ -188,6 +251,14 @@ func (h *Host) sizeAt(name string) int64 {
 		return -1
 	}
 	return a.Size
+}
+
+// hasSameContent compares the files that two calls have at a path.
+func hasSameContent(first, second *Host, name string) (bool, error) {
+	if first.sizeAt(name) != second.sizeAt(name) {
+		return false, nil
+	}
+	return beginsWith(first, second, name)
 }
 
 // beginsWith reports whether the file that one call has at a path begins with that of another.
@@ -234,8 +305,9 @@ func (h *Host) RefuseOverlap(file string) error {
 	}
 	table := h.table().name()
 	reason := fmt.Sprintf("%q has grown since an earlier call added it to %q, and this call may add the earlier part twice. "+
-		"Let the function keep a position or a key for each row, or give it a settle time. If a row that comes twice does "+
-		"no harm, %s. A retry adds everything, also the earlier part",
+		"A retry adds everything, so first take the earlier rows out of that table. For files that grow, give the function "+
+		"a settle time, or let it skip the rows that the table has. If it replaces its earlier rows, or a row that comes "+
+		"twice does no harm, %s",
 		file, table, h.function.Advise("add //wake:overwrite "+script.QuotePath(table), "--overwrite"))
 	return &UnsafeError{reason: h.Redactor().Redact(reason), Overlaps: true}
 }
