@@ -162,6 +162,25 @@ func TestGrownFileStaysProtected(t *testing.T) {
 	n.exits(exitAttention, "files book --check", `"/in/c" has grown since`)
 }
 
+func TestLaterStageStaysProtectedAfterADismissal(t *testing.T) {
+	n := startNode(t)
+	n.deployNamed("whole", "//wake:on ready /in/*\n//wake:attempts 1", `if _, err := c.Stat("/rates"); err != nil {
+			return err
+		}
+		`+converts)
+	n.deployNamed("book", "//wake:on ready /whole/*", rewritesTable)
+	n.eachThenWait("mkdir -p in; touch rates; printf mon >in/a")
+	n.script("rm mnt/rates; printf tue >>mnt/in/a")
+	n.awaitFunctions(true)
+	n.ok("function", "dismiss", "whole", "/in/a")
+
+	n.script("touch mnt/rates; printf wed >>mnt/in/a")
+	n.awaitFunctions(true)
+	n.expect("whole/a", "montuewed")
+	n.expect("book", "mon")
+	n.exits(exitAttention, "files book --check", "has grown since")
+}
+
 func TestLogOfCallsIsNoTable(t *testing.T) {
 	n := startNode(t)
 	n.script("mkdir -p mnt/in")
