@@ -44,7 +44,8 @@ var endings = []struct{ name, user, script, result, failure string }{
 
 	{name: "a server's output", script: `self act serve tcp 127.0.0.1:80 >r 2>&1 & ready`, result: "listening\n"},
 	{name: "a server of another user", user: "app", script: `self act serve unix /tmp/s >r & ready`, result: "listening\n"},
-	{name: "a server that appends", script: `echo log >r; self act serve unix @s 3>>r & ready`, result: "log\n"},
+	{name: "a server that appends to a log", script: `echo log >r; self act serve unix @s 3>>s.log & ready`, result: "log\n"},
+	{name: "a result that the command appends to", script: `self act serve unix @s & ready; self act ask unix @s >>r`, result: "response\n"},
 	{name: "a server's wrapper", script: `(while :; do self act serve unix @s >>r || :; done) & ready`, result: "listening\n"},
 	{name: "a wrapper with wait", script: `(self act serve unix @s >r & wait; echo more >>r) & ready`, result: "listening\n"},
 	{name: "a filter of a server", script: `self act serve unix @s | tac >r & ready`, result: "listening\n"},
@@ -78,12 +79,19 @@ var endings = []struct{ name, user, script, result, failure string }{
 			(echo request >&3; cat <&4 >r) 3>/tmp/q 4</tmp/a & ready`,
 		result: "request\n",
 	},
-	{name: "an idle server with a timer", script: `self act poll pid 0s >r & ready`, result: "listening\n"},
-	{name: "a late line of a log", script: `self act poll pid 2s >r & ready`, result: "listening\n"},
+	{name: "an idle server with a timer", script: `self act poll s.log 0s >r & ready`, result: "listening\n"},
+	{name: "a late line of a log", script: `self act poll s.log 2s >r & ready`, result: "listening\n"},
 	{name: "a heartbeat in the call's log", script: `echo whole >r; self act rows - 1000 0s & ready`, result: "whole\n"},
 	{name: "a heartbeat outside the volumes", script: `echo whole >r; self act rows /tmp/log 1000 0s & ready`, result: "whole\n"},
 
-	{name: "rows without an end", script: `self act rows r 1000 0s & ready`, failure: "or kill the job there"},
+	{name: "rows without an end", script: `self act rows r 1000 0s & ready`, failure: `write to "/out/r"`},
+	{name: "rows in a log", script: `self act rows r.log 1000 0s & ready`, failure: "or kill the job there"},
+	{name: "a long pause after a row", script: `self act poll r 0s >/dev/null & ready; until [ -s r ]; do sleep 0.01; done`, failure: `write to "/out/r"`},
+	{name: "a long pause with an open file", script: `echo 1 >r; self act serve unix @s 3>>r & ready`, failure: `write to "/out/r"`},
+	{
+		name:   "a row of a server's child",
+		script: `self act serve unix @s '(echo 1 >>r) & wait' & ready; until [ -s r ]; do sleep 0.01; done`, failure: `write to "/out/r"`,
+	},
 	{name: "rows in an open file", script: `self act rows - 1000 0s >r & ready`, failure: `"self"`},
 	{name: "rows for a filter", script: `self act rows - 1000 0s | tac >r & ready`, failure: `"self"`},
 	{name: "a launcher with a near timer", script: `self act launch 1s 'exec self act serve tcp 127.0.0.1:80' & ready`, failure: `"self"`},
@@ -92,7 +100,7 @@ var endings = []struct{ name, user, script, result, failure string }{
 	{name: "a job that sleeps long", script: `exec >r; echo one; (sleep 1000; echo two) &`, failure: "end the script with `wait`"},
 	{name: "a watchdog", script: `(sleep 600; kill $$) & echo whole >r`, failure: "or kill the job there"},
 	{name: "a reader without an end", script: `mkfifo /tmp/f; tac <>/tmp/f >r &`, failure: `"tac"`},
-	{name: "a server with a result", script: `self act serve unix @s 3>r.log & ready`, failure: `"/out/r.log" open`},
+	{name: "a server with a result", script: `self act serve unix @s 3>r.log & ready`, failure: `write to "/out/r.log"`},
 }
 
 // testEnd runs its cases at the same time, because they mostly sleep.
@@ -205,12 +213,13 @@ func tick([]string) error {
 	return errors.Join(second(os.NewFile(uintptr(fd), "timer").Read(make([]byte, 8))), second(fmt.Println("late")))
 }
 
-// poll writes a pid file and a line of its log after a delay, and then wakes up twice a second.
+// poll writes a pid file, a row of a file and a line of its output after a delay, and then wakes up
+// twice a second.
 func poll(a []string) error {
 	delay, err := time.ParseDuration(a[1])
 	time.Sleep(delay)
 
-	err = errors.Join(err, appendRow(a[0], os.Getpid()), second(fmt.Println("listening")))
+	err = errors.Join(err, os.WriteFile("pid", fmt.Append(nil, os.Getpid()), 0o666), appendRow(a[0], 1), second(fmt.Println("listening")))
 	for err == nil {
 		time.Sleep(time.Second / 2)
 	}

@@ -43,17 +43,17 @@ func noteKilled(l sandboxinit.Leftovers) string {
 
 	note := fmt.Sprintf("has ended while %s still ran, which was killed", someOf(names, len(names)))
 	if l.Watched >= time.Second {
-		note += fmt.Sprintf(" after %v without a result; to save that time, let the command kill it", l.Watched.Round(time.Second))
+		note += fmt.Sprintf(" after %v without a write; if it is idle, let the command kill it to save that time", l.Watched.Round(time.Second))
 	}
 	return note
 }
 
 func errKilled(l sandboxinit.Leftovers) error {
 	return fmt.Errorf("its job %s in the background was killed, so a result may be missing; "+
-		"end the script with `wait`, or kill the job there", someOf(l.Jobs, len(l.Jobs)))
+		"end the script with `wait` if that job finishes, or kill the job there", someOf(l.Jobs, len(l.Jobs)))
 }
 
 func errUnfinished(file string) error {
-	return fmt.Errorf("it has ended while a server in the background had %q open, so that file may be incomplete; "+
-		"let the command stop the server and `wait` for it, or keep the file outside the volumes", file)
+	return fmt.Errorf("it has ended while a server in the background could still write to %q, so that file may be incomplete; "+
+		"let the command stop the server once the file is whole, and `wait` for it, or keep the file outside the volumes", file)
 }

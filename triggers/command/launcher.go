@@ -244,7 +244,7 @@ func (p *Process) begin(l *Launcher, spec *Spec, call Call, t *typed) error {
 	}
 	p.view = newView(call, scope, spec, t, owner, p.plan.Binds, p.fail)
 	p.hasDirs = make(chan struct{})
-	p.view.mayHoldLock, p.view.procLink = p.mayHoldLock, p.procLink
+	p.view.mayHoldLock, p.view.procLink, p.view.lineage = p.mayHoldLock, p.procLink, p.lineage
 
 	if p.init != nil {
 		p.conn.attach(p.view)

@@ -243,7 +243,9 @@ func (p *Process) awaitResult() {
 		case m.Tree != "":
 			p.machine.trees = append(p.machine.trees, machineTree{m.Tree, fds[0]})
 		case m.AsksChanges:
-			p.reportChanges()
+			p.respond(func(v *view) string { return fmt.Sprint(v.changes, p.streams.captured.Load()) })
+		case m.AsksAppends != nil:
+			p.respond(func(v *view) string { return fmt.Sprintf("%.1000s\n", v.appendedBy(m.AsksAppends)) })
 		case m.IPCLists:
 			p.unnamed = &unnamedMemory{ipcLists: fds}
 		case m.Watched:
@@ -261,13 +263,12 @@ func (p *Process) awaitResult() {
 	}
 }
 
-// reportChanges responds to Message.AsksChanges.
-func (p *Process) reportChanges() {
+// respond answers a request of the init process with a text, which must not be empty.
+func (p *Process) respond(read func(*view) string) {
 	p.view.call.Lock.Lock()
-	changes := p.view.changes
+	response := []byte(read(p.view))
 	p.view.call.Lock.Unlock()
 
-	response := fmt.Append(nil, changes, p.streams.captured.Load())
 	if err := sandboxinit.SendTo(int(p.socket.Fd()), response); err != nil {
 		p.fail(fmt.Errorf("respond to the sandbox: %w", err))
 	}

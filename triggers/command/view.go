@@ -29,6 +29,7 @@ type view struct {
 	fail        func(error)
 	mayHoldLock func(pid uint32) bool
 	procLink    func(pid uint32, name string) string
+	lineage     func(thread int) (process, parent int)
 	started     time.Time
 
 	nodes     []*node // see node; the ops budget bounds their number
@@ -50,11 +51,12 @@ type view struct {
 	held      map[string]bool // the sources that the Host remembers; see holdSources
 	concealed map[string]bool // implied paths that it must not see; true if it may replace one
 	sightings []sighting      // see warmsettings.go
-	usedMount bool            // it has followed the terminal's mount point
-	readInput bool            // it has read the first of from, or a file in that folder
-	reads     uint64          // how many reads it has made, as a clock for findLoss
-	changes   uint64          // how often it has opened a file for writing, or made or removed a name
-	failed    bool            // every further change is refused
+	appenders appenders
+	usedMount bool   // it has followed the terminal's mount point
+	readInput bool   // it has read the first of from, or a file in that folder
+	reads     uint64 // how many reads it has made, as a clock for findLoss
+	changes   uint64 // how often it has opened a file for writing, or made or removed a name
+	failed    bool   // every further change is refused
 }
 
 // node is a file or directory that the kernel knows.

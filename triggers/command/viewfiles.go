@@ -46,6 +46,7 @@ func (v *view) Create(_ <-chan struct{}, in *fuse.CreateIn, name string, out *fu
 	n.isAppended = in.Flags&unix.O_APPEND != 0
 	if n.isAppended {
 		v.call.Host.NoteAppend(f)
+		v.noteAppender(in.Pid, n)
 	}
 	v.attach(n, f, readWrite)
 	v.newFiles = append(v.newFiles, n)
@@ -117,6 +118,9 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 	v.unpark(n)
 	n.opens++
 	n.again, n.isAppended = n.written, n.isAppended || in.Flags&unix.O_APPEND != 0
+	if in.Flags&unix.O_APPEND != 0 {
+		v.noteAppender(in.Pid, n)
+	}
 	out.OpenFlags = fuse.FOPEN_KEEP_CACHE
 	// Otherwise the kernel would read a page to write part of it.
 	if n.flag&wake.OpenRead == 0 || v.guards.Of(n.fileID()) != nil && in.Flags&unix.O_ACCMODE == unix.O_WRONLY {

@@ -2,7 +2,6 @@ package host
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -43,9 +42,6 @@ func (h *Host) Effect() (effect Effect) {
 	return effect
 }
 
-// logPath matches the end of a path such as run.log, log.txt or logs/today.
-var logPath = regexp.MustCompile(`(?i)(/logs?/[^/]*|[^a-z]log(s|file)?([^a-z/][^/]*)?)$`)
-
 func (h *Host) effectOn(out *output, hasConverted bool) Effect {
 	if !out.exists() || slices.ContainsFunc(out.paths, h.isProgramCache) {
 		return Repeats
@@ -55,7 +51,7 @@ func (h *Host) effectOn(out *output, hasConverted bool) Effect {
 
 	if out.isLog || !out.isFresh {
 		switch {
-		case inState && logPath.MatchString(out.name()), out.isFresh && !out.hasData:
+		case inState && script.IsNamedAsLog(out.name()), out.isFresh && !out.hasData:
 			return Repeats
 		case !hasConverted || wasRead || out.isReadBack || h.Appends(out.name()):
 			return AddsUp

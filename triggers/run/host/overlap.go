@@ -30,7 +30,7 @@ func (h *Host) weightOf(out *output) weight {
 	switch {
 	case h.effectOn(out, false) < MayAddUp:
 		return noTable
-	case logPath.MatchString(out.name()):
+	case script.IsNamedAsLog(out.name()):
 		return namedAsLog
 	case slices.ContainsFunc(out.paths, h.inState):
 		return ofState
@@ -71,7 +71,7 @@ func (h *Host) KeepsMoreThanATable() bool {
 	kept := 0
 	for _, out := range h.outputs.list {
 		isKept := h.effectOn(out, false) != Repeats || slices.ContainsFunc(out.paths, h.inState)
-		if isKept && !logPath.MatchString(out.name()) {
+		if isKept && !script.IsNamedAsLog(out.name()) {
 			kept++
 		}
 	}

@@ -1,7 +1,9 @@
 package sandboxinit
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -15,7 +17,8 @@ import (
 // their output, as in `exec > >(gzip >out)`, then gets the end of its input, and finishes.
 //
 // No look at one moment shows that a server is idle. A program between two rows of its result has
-// the same sockets, files and past writes as a server with a log. So the servers are idle only if
+// the same sockets and files as a server with a log. So a server that has appended to a result is
+// never idle, and the other servers only if
 //
 //  1. no process has a timer within jobGrace, so none can go on or wake another (timers.go), or
 //  2. their timers have run for jobGrace, and nothing was written to a result (progress.go).
@@ -42,7 +45,12 @@ func endContainer(c child, view uint64) (killed Leftovers, err error) {
 		}
 
 		servers, jobs := left.divide()
-		areIdle := len(jobs) == 0 && len(servers) > 0
+		begun, err := servers.appendedResult(view)
+		if err != nil {
+			return killed, err
+		}
+
+		areIdle := len(jobs) == 0 && len(servers) > 0 && begun == ""
 		if areIdle && left.mayWakeUp() {
 			now, err := readProgress(left.without(servers), view)
 			if err != nil {
@@ -57,7 +65,7 @@ func endContainer(c child, view uint64) (killed Leftovers, err error) {
 			if len(jobs) == 0 {
 				jobs = left
 			}
-			killed.Jobs, killed.Unfinished = jobs.names(), jobs.serversResult()
+			killed.Jobs, killed.Unfinished = jobs.names(), cmp.Or(jobs.serversResult(), begun)
 			return killed, killAll(c)
 		}
 
@@ -92,6 +100,34 @@ func (c *endClock) watch(now progress, pause time.Duration) (areIdle bool) {
 func (c *endClock) nextPause() time.Duration {
 	quietLeft := jobGrace - c.quiet
 	return max(minLookInterval, c.waited/10, min(c.quiet/4, quietLeft))
+}
+
+// appendedResult returns a file that one of the servers has opened for appending, or "". Their
+// standard output and error do not count, and the node leaves out the files that are named as logs.
+func (l leftovers) appendedResult(view uint64) (string, error) {
+	var q AppendQuery
+	for _, p := range l {
+		q.Logs = append(q.Logs, outputsAmong(openFiles(p.id), view)...)
+	}
+	slices.Sort(q.Logs)
+
+	const perQuery = 500 // so that it fits into a message
+	q.Logs = slices.Compact(q.Logs)
+	q.Logs = q.Logs[:min(len(q.Logs), perQuery)]
+	for some := range slices.Chunk(l, perQuery) {
+		q.Servers = q.Servers[:0]
+		for _, p := range some {
+			if !p.writesNoFile() {
+				q.Servers = append(q.Servers, p.id)
+			}
+		}
+
+		response, err := Message{AsksAppends: &q}.ask()
+		if file := strings.TrimSuffix(response, "\n"); file != "" || err != nil {
+			return file, err
+		}
+	}
+	return "", nil
 }
 
 // killIdle kills servers, unless one has opened a result since the last look.

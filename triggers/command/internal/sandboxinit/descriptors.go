@@ -41,21 +41,26 @@ func openFiles(pid int) (files []openFile) {
 // openResult returns a file of a volume that a process has open for writing and that is not a log,
 // or "". A log is open for appending, or is the standard output or error.
 func openResult(pid int, view uint64) string {
-	files, logs := openFiles(pid), map[uint64]bool{}
+	files := openFiles(pid)
+	logs := outputsAmong(files, view)
 	for _, f := range files {
-		if number, _ := strconv.Atoi(path.Base(f.descriptor)); number == unix.Stdout || number == unix.Stderr {
-			logs[f.Ino] = logs[f.Ino] || f.Dev == view
-		}
-	}
-
-	for _, f := range files {
-		isLog := logs[f.Ino] || f.flags&unix.O_APPEND != 0
+		isLog := slices.Contains(logs, f.Ino) || f.flags&unix.O_APPEND != 0
 		if f.Dev == view && f.Nlink > 0 && f.flags&unix.O_ACCMODE != unix.O_RDONLY && !isLog {
 			name, _ := os.Readlink(f.descriptor) // it may have been closed
 			return name
 		}
 	}
 	return ""
+}
+
+// outputsAmong returns the inodes of a process's standard output and error, if a volume has them.
+func outputsAmong(files []openFile, view uint64) (inodes []uint64) {
+	for _, f := range files {
+		if number, _ := strconv.Atoi(path.Base(f.descriptor)); f.Dev == view && (number == unix.Stdout || number == unix.Stderr) {
+			inodes = append(inodes, f.Ino)
+		}
+	}
+	return inodes
 }
 
 // hasUnreadFile reports whether a process is not at the end of a file that it reads, or has yet to

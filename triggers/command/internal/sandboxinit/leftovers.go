@@ -27,7 +27,7 @@ const (
 type Leftovers struct {
 	Jobs    []string `json:",omitempty"`
 	Servers []string `json:",omitempty"`
-	// Unfinished is a result that a server had open in a container; see containerend.go.
+	// Unfinished is a result that a server had begun in a container; see containerend.go.
 	Unfinished string `json:",omitempty"`
 	// Watched is how long the timers of idle servers have delayed the end of a container.
 	Watched time.Duration `json:",omitempty"`

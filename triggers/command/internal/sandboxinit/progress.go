@@ -1,9 +1,6 @@
 package sandboxinit
 
-import (
-	"fmt"
-	"maps"
-)
+import "maps"
 
 // A progress is equal to an earlier one only if the processes of a container have produced nothing
 // in between that could be a part of a result. A name or a flag cannot tell a log from a result.
@@ -29,11 +26,7 @@ func readProgress(filters leftovers, view uint64) (p progress, err error) {
 		}
 	}
 
-	if err := (Message{AsksChanges: true}).send(); err != nil {
-		return p, fmt.Errorf("ask the node for changes: %w", err)
-	}
-	response, _, err := ReceiveFrom(fdNode)
-	p.changes = string(response)
+	p.changes, err = Message{AsksChanges: true}.ask()
 	return p, err
 }
 

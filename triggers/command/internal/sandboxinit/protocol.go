@@ -69,6 +69,8 @@ type Message struct {
 	IPCLists bool `json:",omitempty"`
 	// If this is set, the node responds with a text that differs after each change to a result.
 	AsksChanges bool `json:",omitempty"`
+	// If this is set, the node responds with a line: the path of such a result, or nothing.
+	AsksAppends *AppendQuery `json:",omitempty"`
 
 	Done     bool               `json:",omitempty"`
 	Landlock bool               `json:",omitempty"` // it was in force
@@ -88,6 +90,21 @@ type Message struct {
 
 	Clean bool          `json:",omitempty"` // the response to a scrub: nothing of the last job is left
 	CPU   time.Duration `json:",omitempty"` // of the sandbox so far, with Done and Clean
+}
+
+// An AppendQuery asks for a result to which a server or one of its descendants has appended.
+type AppendQuery struct {
+	Servers []int    // process IDs
+	Logs    []uint64 // inodes that do not count
+}
+
+// ask sends a message, and returns the node's response.
+func (m Message) ask() (string, error) {
+	if err := m.send(); err != nil {
+		return "", fmt.Errorf("ask the node: %w", err)
+	}
+	response, _, err := ReceiveFrom(fdNode)
+	return string(response), err
 }
 
 // maxMessage limits an encoded message, in bytes.
