@@ -83,6 +83,7 @@ const (
 	AddLink           Method[LinkRequest, UploadLink]   = "link.add"
 	ListLinks         Method[None, List[UploadLink]]    = "link.list"
 	RemoveLink        Method[LinkRequest, UploadLink]   = "link.remove"
+	ResumeLink        Method[LinkRequest, UploadLink]   = "link.resume"
 	LinkToConsole     Method[WebRequest, string]        = "web"
 	Quotas            Method[QuotaRequest, List[Quota]] = wire.Quotas
 )

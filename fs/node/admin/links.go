@@ -16,7 +16,8 @@ const (
 	DefaultLinkFiles = "10000"
 )
 
-// LinkRequest is the request of "link.add", and with only an ID of "link.remove".
+// LinkRequest is the request of "link.add", and with only an ID of "link.remove" and
+// "link.resume".
 type LinkRequest struct {
 	ID       string        `json:"id,omitempty"`
 	Folder   []byte        `json:"folder,omitempty"`
@@ -71,10 +72,11 @@ const (
 	LinkFull    = "full"
 	LinkExpired = "expired"
 	LinkPaused  = "paused" // its user is suspended, has become a viewer, or cannot reach its folder
+	LinkHeld    = "held"   // since a restore, until an administrator resumes it
 	LinkEnded   = "ended"  // its folder has been deleted
 )
 
-// UploadLink is the response to "link.add" and "link.remove", or an element of that to "link.list".
+// UploadLink is the response to a LinkRequest, or an element of that to "link.list".
 type UploadLink struct {
 	ID       string    `json:"id"`
 	Folder   string    `json:"folder"`

@@ -173,9 +173,8 @@ func restoreOffsite(cmd *cobra.Command, file string, cfg *node.Config, o node.Of
 	if o.Nodes > 1 {
 		fmt.Fprintf(out, "the refill begins when there are %d nodes; let the others join with new tokens and empty disks\n", o.Nodes)
 	}
-	fmt.Fprintln(out, "files are read from the bucket until the disks are refilled, and functions run at once")
-	fmt.Fprintln(out, "they repeat the requests that they have made since that point: before you allow requests,")
-	fmt.Fprintln(out, "give any installation of send a new Prefix, or it may replace newer files at its centre")
+	fmt.Fprintln(out, "files are read from the bucket until the disks are refilled")
+	fmt.Fprint(out, node.HeldAdvice)
 	fmt.Fprintf(out, "if the old site is gone for good, resume the copy: %s\n", commandLine("offsite", "set", "--take-over"))
 	return nil
 }

@@ -57,6 +57,7 @@ func (n *Node) join(ctx context.Context, guard *fencing.Guard) error {
 			return errors.Join(lost, fmt.Errorf("joining the node at %s: %w", n.cfg.Join, err))
 		}
 		n.layout.Node, n.layout.GivenUp, n.layout.Fresh = id, nil, true
+		n.layout.Rewound = false // the cluster's metadata takes the place of any that was restored
 		if slices.ContainsFunc(n.slots, func(s datadir.Slot) bool { return !s.ID.Blank() && !s.Wipe }) {
 			n.rejoined, n.layout.SweepAfter = true, datadir.SweepDeadline(n.clock())
 		}

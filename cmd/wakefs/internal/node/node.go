@@ -198,6 +198,7 @@ func open(ctx context.Context, cfg Config, env environment, log *slog.Logger) (*
 		n.openScrub,
 		n.openOffsite,
 		n.openUsers,
+		n.holdAfterRewind,
 		n.openFunctions,
 		n.openMount,
 		n.makeFolders,

@@ -16,6 +16,9 @@ const DefaultSnapshotEvery = meta.DefaultSnapshotEvery
 // copies of the metadata on a disk.
 const DefaultKeepDeleted = 3 * backup.CopyInterval
 
+// HeldAdvice tells the operator what the first start after a restore stops.
+const HeldAdvice = backup.HeldAdvice
+
 // Restore rebuilds the metadata of a stopped node and writes a report to out. It reads the backup
 // in file ("-" for in), or the newest copy on the disks if file is empty. lost is the number of
 // the node's disks that are gone for good.

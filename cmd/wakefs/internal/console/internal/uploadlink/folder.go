@@ -35,7 +35,7 @@ func (s *Store) locate(ctx context.Context, r *record, u *account.User) (admin.U
 	case err == nil:
 		l.Folder = p
 		r.Folder = p
-	case userfs.IsDenied(err) && l.State != admin.LinkExpired:
+	case userfs.IsDenied(err) && l.State != admin.LinkExpired && l.State != admin.LinkHeld:
 		l.State = admin.LinkPaused
 	case !userfs.IsDenied(err) && !userfs.IsMissing(err) && fs.KindOf(err) != fs.KindNameTooLong:
 		return l, 0, err

@@ -155,6 +155,7 @@ func (s *Server) calls() map[string]call {
 	serve(r, admin.AddLink, s.links.add)
 	serve(r, admin.ListLinks, s.links.list)
 	serve(r, admin.RemoveLink, s.links.remove)
+	serve(r, admin.ResumeLink, s.links.resume)
 	serve(r, admin.LinkToConsole, s.web.web)
 	serve(r, admin.PlanGrants, forOperator(s.grants.plan))
 	serve(r, admin.AddGrants, forOperator(s.grants.add))

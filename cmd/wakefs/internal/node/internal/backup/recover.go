@@ -74,7 +74,7 @@ If you are sure, add --yes; then start the node as usual. Nothing was changed.
 	if err := meta.Promote(meta.Options{Dir: datadir.MetaDir(data), Logger: log}); err != nil {
 		return err
 	}
-	l.Alone = true
+	l.Alone, l.Rewound = true, true
 	if err := errors.Join(newGeneration(dir), l.Save(dir)); err != nil {
 		return fmt.Errorf("the recovery is incomplete: run it again (%w)", err)
 	}
@@ -84,6 +84,7 @@ that still has its disks, with a token of its own (wakefs token add --role node)
   wakefs up --data DIR --disk DISK --join %s --token TOKEN
 Only for nodes that will never return: wakefs node remove NAME --lost
 `, age, data, cmp.Or(own, "HOST:PORT"))
+	fmt.Fprint(out, HeldAdvice)
 	return nil
 }
 

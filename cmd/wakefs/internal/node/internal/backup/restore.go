@@ -22,6 +22,12 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
+// HeldAdvice tells the operator what the first start with older metadata stops.
+const HeldAdvice = "upload links will be held, since they may have been removed later: check `wakefs link list`,\n" +
+	"  and run `wakefs link resume`\n" +
+	"functions that use the network will be disabled, since they would repeat their requests: give any\n" +
+	"  installation of send a new Prefix, check `wakefs function list`, and run `wakefs function enable`\n"
+
 // Restore rebuilds the metadata in data from a copy, and binds the disks in slots to it. lost is
 // the number of the node's disks that are gone for good.
 func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file string, in io.Reader, out io.Writer) error {
@@ -86,7 +92,7 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 	}
 	l = datadir.Layout{
 		Header:     nodefile.Header{Version: nodefile.Version, System: c.System},
-		SweepAfter: l.SweepAfter, GivenUp: givenUp, Alone: true, Others: others,
+		SweepAfter: l.SweepAfter, GivenUp: givenUp, Alone: true, Rewound: true, Others: others,
 		Added: l.Added, Removed: l.Removed,
 	}
 	for i := range slots {
@@ -314,6 +320,7 @@ func reportRestored(data, listen string, c meta.Copy, servers []fs.ServerInfo, g
 		fmt.Fprintln(out, "the console's users are gone: add them again with `wakefs user add NAME --uid ID`, with their former IDs")
 		fmt.Fprintln(out, "an off-site copy is no longer written: start one with `wakefs offsite set`")
 	}
+	fmt.Fprint(out, HeldAdvice)
 	if listen != "" {
 		listen = " --listen " + listen
 	}

@@ -117,6 +117,7 @@ func (r *Reader) install(
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails
 	layout := datadir.Layout{Header: nodefile.Header{Version: nodefile.Version, System: fs.SystemID(hex.EncodeToString(id[:])), Node: trust.NewID()}}
+	layout.Rewound = true
 	for _, s := range slots {
 		layout.Disks = append(layout.Disks, s.Folder)
 	}
