@@ -479,7 +479,7 @@ func TestTransfersOfAnOrdinaryUser(t *testing.T) {
 	n.awaitFunctions(true)
 	transfer{n, "fetch"}.twice()
 	transfer{n, "fetch"}.twice()
-	if got := n.script("stat -c '%%u %%a' mnt/inbox/read-only mnt/state/*"); got != "1500 644\n1500 700\n1500 700" {
+	if got := n.script("stat -c '%%u %%a' mnt/inbox/read-only mnt/state/*"); got != "1500 640\n1500 700\n1500 700" {
 		t.Errorf("the file and the states have the owners and modes\n%s", got)
 	}
 	wantTaken(t, "what she may read", n.path("inbox"), "read-only=a")

@@ -117,6 +117,9 @@ func (c *call) keepCopy(e wake.Event) error {
 	if err != nil {
 		return err
 	}
+	if err := c.checkPrivate(e); err != nil {
+		return err
+	}
 
 	copied := c.Now()
 	if len(versions) > 0 && !copied.After(versions[len(versions)-1].ModTime()) {

@@ -102,6 +102,10 @@ var (
 	//
 	//wake:param oneof=wait,replace
 	Taken = "wait"
+	// Whether a file that neither everybody nor the group of In may read is refused, or sent.
+	//
+	//wake:param oneof=refuse,send
+	Private = "refuse"
 	// When to try the files again that the server has not taken.
 	//
 	//wake:param schedule

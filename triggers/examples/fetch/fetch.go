@@ -15,6 +15,7 @@
 //
 //wake:every "${When}"
 //wake:allow write ${Out} ${State}
+//wake:publish ${Out}
 //wake:allow run rclone
 //wake:allow tcp ${Server}
 //wake:allow path ${Folder}
@@ -103,6 +104,10 @@ var (
 	//
 	//wake:param
 	Skip = ""
+	// Who may read the files besides their owner: those whom the group or ACL of Out admits, or all.
+	//
+	//wake:param oneof=group,all
+	Readers = "group"
 	// When to list the source.
 	//
 	//wake:param schedule

@@ -63,6 +63,9 @@ func (a arrival) publish(c *wake.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := a.narrow(c, info, to); err != nil {
+		return err
+	}
 	if err := c.Rename(a.staged, to); err != nil {
 		return err
 	}
@@ -82,6 +85,33 @@ func (a arrival) publish(c *wake.Context) error {
 	e.Copy = strings.TrimPrefix(to, strings.TrimSuffix(Out, "/")+"/")
 	c.Logf("fetched %q as %q", e.Name, e.Copy)
 	return nil
+}
+
+// narrow closes a download to other users, since rclone cannot tell who may read the source. It
+// also admits no user whom the copy that it replaces keeps out. Out is published, because otherwise
+// one closed copy would close all later files, through the ledger.
+func (a arrival) narrow(c *wake.Context, info wake.FileInfo, to string) error {
+	mode := info.Mode().Perm()
+	if Readers != "all" {
+		mode &^= 0o007
+	}
+	if earlier, err := c.Lstat(to); err == nil {
+		mode &= earlier.Mode() | 0o700
+		if earlier.GID() != info.GID() || namedInACL(c, to) != namedInACL(c, a.staged) {
+			mode &^= 0o077
+		}
+	}
+	return c.Chmod(a.staged, mode)
+}
+
+// namedInACL returns the entries of a file's ACL that its mode does not show.
+func namedInACL(c *wake.Context, file string) string {
+	const header, entry = 4, 8                            // bytes
+	acl, _ := c.GetXattr(file, "system.posix_acl_access") // most files have none
+	if len(acl) < header+3*entry {
+		return ""
+	}
+	return string(acl[header+entry : len(acl)-2*entry]) // between the owner's, and the mask
 }
 
 // ownCopy returns the path of the last version's copy, or "" if that has been changed or taken

@@ -55,6 +55,10 @@ var (
 	//
 	//wake:param oneof=copy,move
 	Mode = "copy"
+	// Whether a file that neither everybody nor the group of In may read is refused, or sent.
+	//
+	//wake:param oneof=refuse,send
+	Private = "refuse"
 	// The folder in which the function keeps track of the files. Installations may share it.
 	//
 	//wake:param folder
@@ -217,6 +221,9 @@ func (c *call) arrive(e wake.Event) error {
 	}
 	if string(sent) == t.Version && Mode == "copy" {
 		return nil // release 0.4.0 recorded no destination, which is too little to remove a file
+	}
+	if err := c.checkPrivate(e); err != nil {
+		return err
 	}
 	if len(sent) > 0 { // the centre may lose that version without confirming the new one
 		if err := c.Remove(c.recordOf(t.Path)); err != nil {

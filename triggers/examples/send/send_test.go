@@ -338,7 +338,7 @@ func TestCopySendsEachVersionOnce(t *testing.T) {
 	for _, content := range []string{"", "full"} {
 		s.put(name, content)
 		for range 2 {
-			s.must(s.Chmod(In+"/"+name, 0o600))
+			s.must(s.Chmod(In+"/"+name, 0o444))
 			s.queue = append(s.queue, s.Arrive(In+"/"+name))
 			s.drain()
 		}
