@@ -2,6 +2,8 @@ package s3
 
 import (
 	"net/http"
+	"net/netip"
+	"net/url"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -24,6 +26,19 @@ const (
 
 // nobody is the identity of unsigned requests.
 var nobody = fs.Cred{UID: 65534, GID: 65534}
+
+var errUnencrypted = fault.AccessDenied.New("this connection is not encrypted, so the network could read files and " +
+	"links; ask the administrator to start the node with --s3-cert, or behind a proxy with TLS. " +
+	"On a network that is trusted, --s3-url http://HOST:PORT allows requests without TLS")
+
+// isConfidential reports whether a client has used TLS or loopback. Its own name for the node
+// decides, since a forwarded port or a container hides where the client is.
+func isConfidential(r *http.Request) bool {
+	host := (&url.URL{Host: r.Host}).Hostname()
+	addr, _ := netip.ParseAddr(host) // a name is not on loopback
+	isLocal := addr.IsLoopback() || host == "localhost" || strings.HasSuffix(host, ".localhost")
+	return isLocal || r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https"
+}
 
 // admit verifies the request's claim, checks its grant, and sets its identity.
 func (c *call) admit(need access) error {

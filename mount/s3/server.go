@@ -49,8 +49,10 @@ type Options struct {
 	Clock          func() int64 // ns since the Unix epoch, for the times of files
 	Log            *slog.Logger
 
-	Domain  string       // BUCKET.Domain is a bucket's host
-	Inlined func(fs.Ino) // see client.Options
+	Domain string // BUCKET.Domain is a bucket's host
+	// NeedsTLS refuses all but the reading of public buckets over a network without encryption.
+	NeedsTLS bool
+	Inlined  func(fs.Ino) // see client.Options
 	// Observe is called after each request. It must not block.
 	Observe func(*Request)
 }
@@ -164,6 +166,11 @@ func (c *call) serve() (err error) {
 		if c.claim, err = sign.Parse(c.r, c.query, resource, time.Now()); err != nil {
 			return err
 		}
+	}
+	if c.o.NeedsTLS && (c.claim != nil || op.access == byForm) && !isConfidential(c.r) {
+		return errUnencrypted
+	}
+	if op.access != byForm {
 		if err := c.admit(op.access); err != nil {
 			return err
 		}

@@ -149,7 +149,7 @@ leaves no core dump, which would hold files and keys, unless GOTRACEBACK=crash i
 		f.StringVar(&cfg.S3.CertKey, "s3-cert-key", "", "a PEM file with that certificate's private key")
 		f.StringVar(&cfg.S3.Domain, "s3-domain", "", "the host name of S3, such as s3.example.com; BUCKET.s3.example.com then works too")
 		f.StringVar(&cfg.S3.URL, "s3-url", "",
-			"the URL at which clients reach S3 through a proxy, such as https://s3.example.com")
+			"the URL at which clients reach S3, such as https://s3.example.com; with http://, they need no TLS")
 		f.StringVar(&cfg.First.S3KeysFile, "first-s3-keys-file", "",
 			"a JSON file with access keys, which are added once for the file system")
 		f.StringVar(&cfg.S3.Log, "s3-log", "", "a file that gets a line of JSON for each S3 request (default: none)")

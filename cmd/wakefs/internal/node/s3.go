@@ -11,6 +11,7 @@ import (
 	"gopkg.in/natefinch/lumberjack.v2"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/mount/s3"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -41,6 +42,10 @@ func (c *S3Config) validate() error {
 	return checkAddress("s3", c.Listen, "an address of this machine and a port, such as 127.0.0.1:9000")
 }
 
+// needsTLS reports whether other machines could reach the server without encryption, although the
+// administrator has not chosen its URL.
+func (c *S3Config) needsTLS() bool { return c.Cert == "" && c.URL == "" && !wire.IsLoopback(c.Listen) }
+
 // objectServer is a node's S3 server. All but keys is zero if the node has none.
 type objectServer struct {
 	httpServer
@@ -51,6 +56,9 @@ func (n *Node) listenS3(context.Context) error {
 	cfg := &n.cfg.S3
 	if cfg.Listen == "" {
 		return nil
+	}
+	if cfg.needsTLS() {
+		n.log.Warn("S3 has no TLS, so it refuses keys from other machines; pass --s3-cert or --s3-url", "addr", cfg.Listen)
 	}
 	// A lone mount learns of others' changes some milliseconds late, and would deny a new upload.
 	n.sharing.shared.Store(true)
@@ -65,7 +73,7 @@ func (n *Node) openS3(ctx context.Context) (err error) {
 	}
 	o := s3.Options{
 		Stripes: n.stripes, Keys: n.s3.keys, Clock: n.clock, Log: n.log.With("part", "s3"), Domain: n.cfg.S3.Domain,
-		Inlined: n.janitor.Load().QueuePacking,
+		Inlined: n.janitor.Load().QueuePacking, NeedsTLS: n.cfg.S3.needsTLS(),
 	}
 	if o.Writer, err = n.sessions.Open(ctx, n.group, "s3 writes"); err != nil {
 		return err
