@@ -158,7 +158,7 @@ func (b *bench) runRows(ctx context.Context, all []*testbed, rtt time.Duration) 
 
 // newMount starts a mount on one of the network's clients.
 func (t *testbed) newMount(ctx context.Context, client int) (*node, error) {
-	token, err := t.nodes[0].ask(ctx, "token")
+	token, err := t.nodes[0].ask(ctx, "token", "add", "--all-files")
 	if err != nil {
 		return nil, err
 	}

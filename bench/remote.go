@@ -52,7 +52,7 @@ func (b *bench) mountedCluster(ctx context.Context, step string) ([]*node, error
 	if err != nil {
 		return nodes, err
 	}
-	token, err := nodes[0].ask(ctx, "token")
+	token, err := nodes[0].ask(ctx, "token", "add", "--all-files")
 	if err != nil {
 		return nodes, err
 	}

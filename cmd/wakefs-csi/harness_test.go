@@ -130,7 +130,7 @@ func (m *machine) stop(cmd *exec.Cmd) {
 // startMount mounts mnt with a new token.
 func (m *machine) startMount(terms ...string) {
 	m.t.Helper()
-	token := m.output(m.wakefs(append([]string{"token", "add"}, terms...)...))
+	token := m.output(m.wakefs(append([]string{"token", "add", "--all-files"}, terms...)...))
 	m.mount = m.start(m.wakefs("mount", m.addr, m.path("mnt"), "--token", token, "--state", m.path("state")), "ready\n")
 }
 

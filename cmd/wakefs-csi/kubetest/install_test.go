@@ -56,7 +56,7 @@ func installDriver(t *testing.T) {
 	sh(t, "kubectl apply -k ../deploy/driver")
 	sh(t, `kubectl -n wakefs-csi create secret generic cluster \
 		--from-literal address=wakefs-0.nodes.wakefs.svc:7400 \
-		--from-file token=<(%s token add --reusable --quotas)`, wakefs)
+		--from-file token=<(%s token add --all-files --reusable --quotas)`, wakefs)
 	awaitDriver(t)
 }
 

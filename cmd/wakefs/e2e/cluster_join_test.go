@@ -223,7 +223,7 @@ func TestFarNode(t *testing.T) {
 	b.write("g", "x") // needs no quorum with the far node
 	a.start()
 	a.expect("g", "x")
-	m := a.mountAt(at, "--token", strings.TrimSpace(a.ok("token")), "--state", t.TempDir())
+	m := a.mountAt(at, "--token", strings.TrimSpace(a.ok("token", "add", "--all-files")), "--state", t.TempDir())
 	m.expect("g", "x")
 	m.stop()
 	a.ok("function", "list")
@@ -292,7 +292,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 
 	// attached to the node that will be killed
-	m := a.mountAt(at, "--token", strings.TrimSpace(a.ok("token")), "--state", t.TempDir())
+	m := a.mountAt(at, "--token", strings.TrimSpace(a.ok("token", "add", "--all-files")), "--state", t.TempDir())
 	stop, written := make(chan struct{}), make(chan int, 3)
 	end := sync.OnceFunc(func() { close(stop) })
 	defer end()

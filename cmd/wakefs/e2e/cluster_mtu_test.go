@@ -14,7 +14,7 @@ func TestMTUBlackHole(t *testing.T) {
 		link("ip link set p%d mtu 1300", i)
 	}
 	boxes[0].up("wakefs up --data /srv/node --mount /mnt/wakefs --disk /disk1 --listen 10.0.0.1:7400")
-	token := strings.TrimSpace(boxes[0].ok("wakefs token --data /srv/node"))
+	token := strings.TrimSpace(boxes[0].ok("wakefs token add --all-files --data /srv/node"))
 	boxes[1].up("wakefs mount 10.0.0.1:7400 /mnt/wakefs --state /srv/state --token " + token)
 	boxes[1].ok("wakefs umount /mnt/wakefs")
 	boxes[1].up("wakefs mount 10.0.0.1:7400 /mnt/wakefs --state /srv/state") // already admitted

@@ -111,7 +111,7 @@ func TestRefusalDeletesNoKeys(t *testing.T) {
 	first, second, image, at := newNode(t), newNode(t), newNode(t), testkit.Addr(t)
 	first.flags = append(first.ownDisk(), "--listen", at)
 	first.start()
-	first.ok("token") // which stores the keys
+	first.ok("token", "add", "--all-files") // which stores the keys
 	first.stop()
 	first.imageTo(image)
 	first.start()

@@ -30,7 +30,7 @@ func TestListAddRemove(t *testing.T) {
 		}
 	}
 
-	for _, add := range []string{"token add --role node", "token"} {
+	for _, add := range []string{"token add --role node", "token --all-files"} {
 		n.ok(strings.Fields(add)...)
 		_, rows, _ := strings.Cut(n.ok("token", "list"), "\n")
 		id, _, _ := strings.Cut(rows, " ")

@@ -308,7 +308,7 @@ func TestCopyAttributesOfUser(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	token := strings.TrimSpace(n.ok("token"))
+	token := strings.TrimSpace(n.ok("token", "add", "--all-files"))
 	for _, c := range [][2]string{{src, "wakefs:/team"}, {"wakefs:/team/src", filepath.Join(home, "back")}} {
 		cmd := wakefsCommand(t.Context(), "cp", "-r", "--node", at, "--token", token, c[0], c[1])
 		cmd.Env = append(cmd.Env, "HOME="+home)

@@ -165,7 +165,7 @@ func TestRestoreNamesTheCopySetAside(t *testing.T) {
 func TestRestoreWithoutDisksLeavesOneNode(t *testing.T) {
 	old := startNode(t, "--listen", testkit.Addr(t))
 	backup := old.dir + "/backup"
-	old.addToken()
+	old.addToken("--all-files")
 	old.ok("backup", backup)
 	old.stop()
 

@@ -155,7 +155,7 @@ func TestAllowOnEachNode(t *testing.T) {
 // refusesGrantsOverTheNetwork sends the calls about grants with each kind of credentials.
 func refusesGrantsOverTheNetwork(n *testNode, at string) {
 	t := n.t
-	mount, err := trust.Join(t.Context(), t.TempDir(), at, strings.TrimSpace(n.ok("token")), "mount")
+	mount, err := trust.Join(t.Context(), t.TempDir(), at, strings.TrimSpace(n.ok("token", "add", "--all-files")), "mount")
 	succeed(t, err)
 
 	dir := disk.NewMem()

@@ -69,7 +69,7 @@ func TestWhyTakesPathInRemoteMount(t *testing.T) {
 	at := testkit.Addr(t)
 	n := startNode(t, "--disks", "1", "--listen", at)
 	n.deploy("f", greeter("v1"))
-	token, _ := n.addToken()
+	token, _ := n.addToken("--all-files")
 	remote := n.mountAt(at, "--token", token, "--state", t.TempDir())
 	n.write("in/1", "x")
 	n.exits(exitOK, "wait")

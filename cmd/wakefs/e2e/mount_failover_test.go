@@ -15,7 +15,7 @@ func TestNamedNodeIsDown(t *testing.T) {
 	at := testkit.Addr(t)
 	nodes := threeNodes(t, at)
 	mounter, watcher := t.TempDir(), t.TempDir()
-	token := func() string { return strings.TrimSpace(nodes[0].ok("token")) }
+	token := func() string { return strings.TrimSpace(nodes[0].ok("token", "add", "--all-files")) }
 	run := func(args ...string) string {
 		t.Helper()
 		out, stderr, code := runWakefs(t, args...)

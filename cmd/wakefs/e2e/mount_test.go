@@ -392,7 +392,7 @@ func TestMountWithToken(t *testing.T) {
 	if out := n.ok("token", "list"); !strings.Contains(out, "No tokens") {
 		t.Error(out)
 	}
-	token := strings.TrimSpace(n.ok("token"))
+	token := strings.TrimSpace(n.ok("token", "add", "--all-files"))
 	state := filepath.Join(n.dir, "state")
 	m := n.mountAt(addr, "--token", token, "--state", state)
 	m.write("f", "from elsewhere")
@@ -428,7 +428,7 @@ func TestMountWithToken(t *testing.T) {
 		t.Errorf("writing after the token was revoked: %v", err)
 	}
 	m.kill()
-	m = n.mountAt(addr, "--token", strings.TrimSpace(n.ok("token")), "--state", state)
+	m = n.mountAt(addr, "--token", strings.TrimSpace(n.ok("token", "add", "--all-files")), "--state", state)
 	m.write("late", "with a new token")
 	m.stop()
 	n.stop()

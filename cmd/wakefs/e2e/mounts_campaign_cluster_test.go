@@ -75,7 +75,7 @@ func (c *mountCampaign) newServer(number int) *testNode {
 		n.flags = append(n.flags, "--join", first.listen(), "--token", token)
 		return n
 	}
-	token := strings.TrimSpace(first.ok("token", "add"))
+	token := strings.TrimSpace(first.ok("token", "add", "--all-files"))
 	n.at = first.listen()
 	n.flags = []string{"--state", n.data, "--token", token, "--write-buffers", fmt.Sprint(mounts.WriteBuffers>>20, "MiB")}
 	return n

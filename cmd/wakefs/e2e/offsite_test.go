@@ -211,7 +211,7 @@ func TestOffsiteRestoresCluster(t *testing.T) {
 	first, at := b.restore("1", "--nodes", "3"), testkit.Addr(t)
 	first.flags = append(first.flags, "--listen", at)
 	first.start()
-	token, _ := first.addToken("--read-only")
+	token, _ := first.addToken("--all-files", "--read-only")
 	remote := first.mountAt(at, "--token", token, "--state", t.TempDir())
 	remote.readBlocks(files[:4])
 	second := first.join(at)

@@ -29,8 +29,8 @@ func TestMachineThatOnlyMounts(t *testing.T) {
 	n := startNode(t, "--disks", "1", "--listen", at)
 	n.ok("history", "on", "--min-age", "0s")
 	n.says(exitOK, []string{"history", "keep", "--trash", "30d"}, "the trash for 30d, automatic snapshots for 14d")
-	token, id := n.addToken()
-	readToken, _ := n.addToken("--read-only")
+	token, id := n.addToken("--all-files")
+	readToken, _ := n.addToken("--all-files", "--read-only")
 	state := t.TempDir()
 	desk := n.mountAt(at, "--state", state, "--token", token)
 	readers := []*testNode{n.mountAt(at, "--state", t.TempDir(), "--token", readToken), n.mountAt(at, "--state", state, "--read-only")}

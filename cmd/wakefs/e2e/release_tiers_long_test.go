@@ -31,7 +31,7 @@ func TestUpgradeToTiers(t *testing.T) {
 	}
 	c[0].allVote()
 	c[0].awaitHealthy()
-	client := newNode(t, "--token", strings.TrimSpace(c[0].ok("token", "add")), "--state", t.TempDir())
+	client := newNode(t, "--token", strings.TrimSpace(c[0].ok("token", "add", "--all-files")), "--state", t.TempDir())
 	client.at, client.bin = c[0].listen(), old
 	client.start()
 	files := client.writeBlocks("before")

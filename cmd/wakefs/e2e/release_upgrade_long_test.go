@@ -87,7 +87,7 @@ func TestPreviousReleaseJoins(t *testing.T) {
 	files := first.writeBlocks("first")
 
 	second := newNode(t, "--disks", "1", "--listen", testkit.Addr(t), "--join", first.listen(), "--token", nodeToken(first))
-	client := newNode(t, "--token", strings.TrimSpace(first.ok("token", "add")), "--state", t.TempDir())
+	client := newNode(t, "--token", strings.TrimSpace(first.ok("token", "add", "--all-files")), "--state", t.TempDir())
 	client.at = first.listen()
 	for i, n := range []*testNode{second, client} {
 		n.bin = old

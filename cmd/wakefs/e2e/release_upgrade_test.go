@@ -56,13 +56,13 @@ func upgradeUnderLoad(t *testing.T, release, old string) {
 	for _, n := range nodes {
 		n.awaitReady()
 	}
-	client := newNode(t, "--token", strings.TrimSpace(nodes[0].ok("token")), "--state", t.TempDir())
+	client := newNode(t, "--token", strings.TrimSpace(nodes[0].ok("token", "add", "--all-files")), "--state", t.TempDir())
 	client.at, client.net = nodes[0].listen(), nodes[0].net
 	start(client)
 	client.awaitReady()
 	mounts := append(slices.Clone(nodes), client)
 	if old != "" { // a mount may also be upgraded first
-		ahead := newNode(t, "--token", strings.TrimSpace(nodes[0].ok("token", "add")), "--state", t.TempDir())
+		ahead := newNode(t, "--token", strings.TrimSpace(nodes[0].ok("token", "add", "--all-files")), "--state", t.TempDir())
 		ahead.at, ahead.net = client.at, client.net
 		ahead.start()
 		mounts = append(mounts, ahead)

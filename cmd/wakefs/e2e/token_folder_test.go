@@ -109,7 +109,7 @@ func TestFolderTokenCommands(t *testing.T) {
 	n.says(exitFailed, append([]string{"cp", "-rT", from, "wakefs:/inbox/lab/again"}, asMachine...), "quota")
 	n.expect("inbox/lab/again/b", "b"+large)
 
-	another, _ := n.addToken()
+	another, _ := n.addToken("--all-files")
 	n.says(exitFailed, slices.Concat([]string{"cp", "wakefs:/secret", t.TempDir()}, asMachine, []string{"--token", another}),
 		"the token is not used")
 
@@ -143,7 +143,7 @@ func TestFolderTokenEnds(t *testing.T) {
 	n.must(os.Mkdir(n.path("inbox/lab"), 0o777))
 	n.says(exitFailed, append([]string{"mount", m.at, m.mnt}, m.flags...), "token has been removed")
 
-	token, _ := n.addToken()
+	token, _ := n.addToken("--all-files")
 	n.says(exitFailed, []string{"token", "remove", token + "x"}, "no such token")
 	n.ok("token", "remove", token)
 	n.says(exitFailed, []string{"mount", m.at, m.mnt, "--state", t.TempDir(), "--token", token}, "token")

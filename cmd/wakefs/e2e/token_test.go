@@ -26,12 +26,28 @@ func (n *testNode) addToken(flags ...string) (text, id string) {
 	return token.Text, token.Member.ID
 }
 
+func TestTokenNeedsScope(t *testing.T) {
+	n := startNode(t, "--disks", "1", "--listen", testkit.Addr(t))
+	for _, add := range []string{"token", "token add", "token add --role mount", "token add --reusable --read-only"} {
+		n.says(exitUsage, strings.Fields(add), "--folder PATH, --all-files, or --role node")
+	}
+	n.says(exitUsage, strings.Fields("token add --all-files --folder /inbox"), "give one")
+	n.says(exitOK, []string{"token", "list"}, "No tokens")
+
+	n.write("private", "text")
+	n.must(os.Chmod(n.path("private"), 0o600))
+	token, _ := n.addToken("--all-files")
+	m := n.mountAt(n.listen(), "--token", token, "--state", t.TempDir())
+	m.expect("private", "text")
+	m.stop()
+}
+
 func TestReusableToken(t *testing.T) {
 	at := testkit.Addr(t)
 	n := startNode(t, "--disks", "1", "--listen", at)
 	other := n.join(at)
 	n.says(exitUsage, []string{"token", "add", "--reusable", "--role", "node"}, "are for mounts")
-	token, id := other.addToken("--reusable")
+	token, id := other.addToken("--all-files", "--reusable")
 	var mounts []*testNode
 	for _, addr := range []string{at, at, other.listen()} {
 		m := newNode(t, "--state", t.TempDir(), "--token", token)
@@ -45,7 +61,7 @@ func TestReusableToken(t *testing.T) {
 	}
 
 	// One machine restarts with the same token, and one with its replacement.
-	next, _ := n.addToken("--reusable")
+	next, _ := n.addToken("--all-files", "--reusable")
 	mounts[0].stop()
 	mounts[1].stop()
 	mounts[0].flags = append(mounts[0].flags, "--token", next)
@@ -76,7 +92,7 @@ func TestReadOnlyToken(t *testing.T) {
 	n.says(exitUsage, []string{"token", "--read-only", "--quotas"}, "cannot set quotas")
 	content := strings.Repeat("large enough for a stripe ", 10000)
 	n.write("file", "first")
-	token, _ := n.addToken("--read-only")
+	token, _ := n.addToken("--all-files", "--read-only")
 	asMachine := []string{"--node", at, "--state", state}
 	copied := t.TempDir() + "/copied"
 	n.ok(append([]string{"cp", "wakefs:/file", copied, "--token", token}, asMachine...)...)
@@ -134,7 +150,7 @@ func TestReadOnlyToken(t *testing.T) {
 // asMachine returns the flags with which a command reaches the node over TCP, with a new token.
 func (n *testNode) asMachine() []string {
 	n.t.Helper()
-	token, _ := n.addToken()
+	token, _ := n.addToken("--all-files")
 	return []string{"--node", n.listen(), "--state", n.t.TempDir(), "--token", token}
 }
 

@@ -74,7 +74,7 @@ func (c quotas) call(ctx context.Context, q quotaRequest) (list []quota, err err
 	}
 	if kind := fs.KindOf(err); kind == fs.KindPermission || kind == fs.KindReadOnly {
 		return nil, status.Errorf(codes.PermissionDenied,
-			"cannot set the quota of %s: %v; the mount needs a token from `wakefs token add --reusable --quotas`", q.Path, err)
+			"cannot set the quota of %s: %v; the mount needs a token from `wakefs token add --all-files --reusable --quotas`", q.Path, err)
 	}
 	return list, err
 }

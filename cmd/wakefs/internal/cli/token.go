@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
@@ -30,7 +31,7 @@ it does the same as "wakefs token add".`
 
 func newTokenAdd() *cobra.Command {
 	q := admin.TokenRequest{Expires: 24 * time.Hour}
-	var asJSON bool
+	var asJSON, allFiles bool
 	cmd := &cobra.Command{
 		Use:   "add",
 		Short: "Print a new token that lets another machine mount or join",
@@ -39,14 +40,14 @@ cluster. It can be used before it expires, and only once unless it is --reusable
 stays admitted until the token is removed.
 
 With --folder, the machine reads nothing outside that folder, and changes only what is inside, as
-one user could. The nodes enforce that. Any other mount reaches all files, and its UIDs are trusted
-as they are, including root. A node is trusted with everything.
+one user could. The nodes enforce that. With --all-files, it also reaches functions and secrets, and
+its UIDs are trusted as they are, including root. A node is trusted with everything.
 
 The mount of a token for one folder has no .past and no --cache. Run git there as the token's user.
 The locks of a read-only machine can make writers wait.`,
 		Example: `  wakefs token add --folder /inbox/lab --user lab    # on a node, which runs with --listen 0.0.0.0:7400
   wakefs mount box:7400 /mnt/wakefs --token wakefs1.…    # on the other machine
-  wakefs token add --reusable --read-only
+  wakefs token add --all-files --reusable --read-only
   wakefs token add --role node
   wakefs up --data DIR --disk /disk1 --join box:7400 --token wakefs1.…`,
 		Args: args(cobra.NoArgs),
@@ -66,6 +67,12 @@ The locks of a read-only machine can make writers wait.`,
 			}
 			if cmd.Flags().Changed("folder") && q.Folder == "" { // as from a variable that is not set
 				return usagef("--folder is empty: need a path such as /inbox/lab")
+			}
+			if allFiles && q.Folder != "" {
+				return usagef("--folder and --all-files contradict each other: give one")
+			}
+			if role == fs.MountMember && !allFiles && q.Folder == "" {
+				return usagef("say what the token is for: --folder PATH, --all-files, or --role node")
 			}
 			if q.User != "" {
 				uid, gids, err := parseIdentity(cmd.Context(), q.User)
@@ -92,6 +99,7 @@ The locks of a read-only machine can make writers wait.`,
 	cmd.Flags().DurationVar(&q.Expires, "expires", q.Expires, "how long the token can be used")
 	cmd.Flags().StringVar(&q.Role, "role", "mount", "the machine's role: mount, or node to store data (wakefs up --join)")
 	cmd.Flags().StringVar(&q.Folder, "folder", "", "confine the machine to this folder of the file system, such as /inbox/lab")
+	cmd.Flags().BoolVar(&allFiles, "all-files", false, "let the machine reach all files, as any user")
 	cmd.Flags().StringVar(&q.User, "user", "",
 		"with --folder, the user that it acts as: a name, or UID[:GID[:GID…]] (default: the folder's owner)")
 	cmd.Flags().BoolVar(&q.Reusable, "reusable", false,

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -93,7 +92,10 @@ func addMachine(r *request) (reply, error) {
 		return nil, invalid("no other machine can reach this node; start it with `wakefs up --listen 0.0.0.0:7400` first")
 	}
 	q := admin.TokenRequest{Role: r.field("role"), Expires: 24 * time.Hour}
-	command := []string{"token", "add", "--role", cmp.Or(q.Role, "mount")}
+	command := []string{"token", "add", "--all-files"}
+	if q.Role == "node" {
+		command = []string{"token", "add", "--role", "node"}
+	}
 	if r.PostForm.Has("folder") {
 		q.Folder, q.User = r.field("folder"), strings.TrimSpace(r.field("user"))
 		if q.Folder == "" {
