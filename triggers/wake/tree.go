@@ -65,31 +65,33 @@ func (c *Context) mkdirAll(p string, forResult bool) error {
 
 // ReadDir returns the entries of a directory, sorted by name. An entry for a symbolic link
 // describes the link itself.
-func (c *Context) ReadDir(name string) ([]FileInfo, error) {
-	return c.fromPath("readdir", name, c.readDir)
-}
+func (c *Context) ReadDir(name string) ([]FileInfo, error) { return ioFS{c: c}.list(name) }
 
-func (c *Context) readDir(p string) (all []FileInfo, _ error) {
-	after := ""
-	for {
-		page, err := c.host.ReadDir(p, after, dirPage)
-		if err != nil || len(page) == 0 {
-			return all, err
+// list is ReadDir, but leaves out the pages that have no name with the directory's prefix.
+func (f ioFS) list(name string) ([]FileInfo, error) {
+	return f.c.fromPath("readdir", name, func(p string) (all []FileInfo, _ error) {
+		prefix, after := f.prefixes[p], ""
+		if end := len(prefix) - 1; end >= 0 {
+			after = prefix[:end] + string([]byte{prefix[end] - 1, 0xff})
 		}
-		for _, a := range page {
-			all = append(all, FileInfo{a})
-		}
-		// A host whose pages do not advance would make this loop forever.
-		if last := page[len(page)-1].Name; last > after {
+		for ; ; f.c.ops.Add(1) {
+			page, err := f.c.host.ReadDir(p, after, dirPage)
+			if err != nil || len(page) == 0 {
+				return all, err
+			}
+			for _, a := range page {
+				all = append(all, FileInfo{a})
+			}
+			last := page[len(page)-1].Name
+			if last <= after { // a host whose pages do not advance would make this loop forever
+				return nil, ErrIO
+			}
+			if len(page) < dirPage || last > prefix && !strings.HasPrefix(last, prefix) {
+				return all, nil
+			}
 			after = last
-		} else {
-			return nil, ErrIO
 		}
-		if len(page) < dirPage {
-			return all, nil
-		}
-		c.ops.Add(1)
-	}
+	})
 }
 
 // RemoveAll removes a file, or a directory and everything in it. It returns nil if name does not
@@ -126,14 +128,13 @@ func (c *Context) Glob(pattern string) ([]string, error) {
 	if err != nil {
 		return nil, pathErr("glob", pattern, err)
 	}
-	if !doublestar.ValidatePattern(p) {
-		return nil, pathErr("glob", pattern, path.ErrBadPattern)
-	}
 	rel := strings.TrimPrefix(p, "/")
 	if rel == "" {
 		return []string{"/"}, nil
 	}
-	found, err := doublestar.Glob(c.FS(), rel, doublestar.WithFailOnIOErrors(), doublestar.WithNoFollow())
+	dir, rest := doublestar.SplitPattern(p)
+	fixed := strings.IndexAny(rest+"*", "*?[{\\\uFFFD") // the last matches any invalid UTF-8
+	found, err := doublestar.Glob(ioFS{c, map[string]string{dir: rest[:fixed]}}, rel, doublestar.WithFailOnIOErrors(), doublestar.WithNoFollow())
 	if err != nil {
 		return nil, pathErr("glob", pattern, err)
 	}
@@ -150,7 +151,7 @@ func (c *Context) Glob(pattern string) ([]string, error) {
 // visit can return fs.SkipDir to skip a directory, or fs.SkipAll to stop. Any other error stops the
 // walk and is returned.
 func (c *Context) Walk(root string, visit func(name string, info FileInfo) error) error {
-	return fs.WalkDir(walkFS{ioFS{c}}, path.Clean(root), func(name string, entry fs.DirEntry, err error) error {
+	return fs.WalkDir(walkFS{ioFS{c: c}}, path.Clean(root), func(name string, entry fs.DirEntry, err error) error {
 		if entry != nil && isNotExist(err) {
 			return nil // visit removed it
 		}
@@ -170,9 +171,12 @@ func (f walkFS) ReadDir(name string) ([]fs.DirEntry, error) { return asEntries(f
 
 // FS returns the filesystem as an fs.FS, for packages that accept one. As io/fs requires, its paths
 // have no leading slash.
-func (c *Context) FS() fs.FS { return ioFS{c} }
+func (c *Context) FS() fs.FS { return ioFS{c: c} }
 
-type ioFS struct{ c *Context }
+type ioFS struct {
+	c        *Context
+	prefixes map[string]string // by directory: what the names begin with that a Glob can match
+}
 
 var (
 	_ fs.ReadDirFS  = ioFS{}
@@ -215,7 +219,7 @@ func (f ioFS) Open(name string) (fs.File, error) {
 }
 
 func (f ioFS) ReadDir(name string) ([]fs.DirEntry, error) {
-	return asEntries(atAbsolute("readdir", name, f.c.ReadDir))
+	return asEntries(atAbsolute("readdir", name, f.list))
 }
 
 func asEntries(infos []FileInfo, err error) ([]fs.DirEntry, error) {
