@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strings"
 	"sync"
 
@@ -19,8 +20,12 @@ type glob struct {
 
 // globs compiles patterns for matching. A long list of names, such as !temporary, becomes one glob
 // per name. Otherwise doublestar would rebuild the whole pattern for each name at each level of a
-// path.
+// path. Callers must not modify the result.
 func globs(patterns []string) []glob {
+	if len(patterns) == 1 && len(patterns[0]) >= longPattern {
+		return slices.Clip(compileLong(patterns[0]))
+	}
+
 	var list []glob
 	for _, p := range patterns {
 		if len(p) < longPattern {

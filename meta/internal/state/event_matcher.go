@@ -61,7 +61,10 @@ func patternOf(on *fs.Match) pattern {
 			p.named = append(p.named, globs(on.Not[i:i+1])...)
 		}
 	}
-	p.not = slices.Concat(p.named, p.temporary)
+	p.not = p.temporary // most triggers share this long list
+	if len(p.named) > 0 {
+		p.not = slices.Concat(p.named, p.temporary)
+	}
 
 	for _, g := range p.globs {
 		if on.Events&fs.EventReady != 0 && selectsFolders(g) {

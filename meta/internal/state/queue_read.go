@@ -3,6 +3,7 @@ package state
 import (
 	"errors"
 	"math"
+	"slices"
 	"sort"
 
 	"github.com/wakefs/wakefs/fs"
@@ -13,10 +14,11 @@ import (
 func Triggers(r kv.Reader) ([]fs.Trigger, error) {
 	var list []fs.Trigger
 	err := scan(r, []byte{tagTrigger}, tagEnd(tagTrigger), false, func(k, v []byte) (bool, error) {
-		var tr fs.Trigger
-		err := parse(k, v, tr.Decode)
-		list = append(list, tr)
-		return true, err
+		if len(list) == cap(list) {
+			list = slices.Grow(list, len(list)) // append grows a long list by only a quarter
+		}
+		list = append(list, fs.Trigger{})
+		return true, parse(k, v, list[len(list)-1].Decode)
 	})
 	for i := range list {
 		if err == nil {

@@ -33,12 +33,16 @@ func (h *triggerHandlers) addStrays(ctx context.Context, rows []admin.Function) 
 		return err
 	}
 
+	byName := make(map[string]*fs.Trigger, len(list))
+	for i := range list {
+		byName[list[i].Name] = &list[i]
+	}
 	for i := range rows {
-		at := slices.IndexFunc(list, func(t fs.Trigger) bool { return t.Name == rows[i].Name })
-		if at < 0 {
+		t := byName[rows[i].Name]
+		if t == nil {
 			continue
 		}
-		found, err := h.straysOf(ctx, &list[at])
+		found, err := h.straysOf(ctx, t)
 		if err != nil {
 			return err
 		}
