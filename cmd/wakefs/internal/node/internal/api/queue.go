@@ -267,8 +267,8 @@ func (h *triggerHandlers) triggerWait(ctx context.Context, q admin.WaitRequest) 
 	return end, err
 }
 
-// waitEvery is the polling interval of awaitIdle.
-const waitEvery = 20 * time.Millisecond
+// awaitIdle polls at intervals of a fiftieth of the time that it has waited, within these bounds.
+const waitEvery, maxWaitEvery = 20 * time.Millisecond, 250 * time.Millisecond
 
 // awaitIdle returns when two consecutive polls find no work. One is not enough, because a
 // function's output may wake another function. It leaves the blocked events in end.
@@ -276,7 +276,7 @@ func (h *triggerHandlers) awaitIdle(ctx context.Context, q admin.WaitRequest, en
 	ctx, cancel := context.WithTimeout(ctx, q.Timeout)
 	defer cancel()
 	var busy string
-	closing := closingFiles{}
+	closing, begun := closingFiles{}, time.Now()
 	for idle := 0; idle < 2; {
 		var now string
 		*end = admin.WaitEnd{}
@@ -289,12 +289,13 @@ func (h *triggerHandlers) awaitIdle(ctx context.Context, q admin.WaitRequest, en
 			busy = now
 		}
 		if err == nil {
+			pause := waitEvery
 			if now == "" {
 				idle++
 			} else {
-				idle = 0
+				idle, pause = 0, min(max(time.Since(begun)/50, waitEvery), maxWaitEvery)
 			}
-			if err = fs.Sleep(ctx, waitEvery); err == nil {
+			if err = fs.Sleep(ctx, pause); err == nil {
 				continue
 			}
 		}
