@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -13,7 +14,7 @@ import (
 
 // The states of a folder's files are not in the page that the browser loads, so that it costs no
 // more for them. They come with its event stream, which a hidden page closes. The stream renders
-// the page each second, but asks for the states only at the pace that their cost allows.
+// the page up to once a second, but asks for the states only at the pace that their cost allows.
 
 // The longest times between two queries: while a file of the page waits, and otherwise.
 const maxIdleWaiting, maxIdle = 2 * time.Second, 8 * time.Second
@@ -21,7 +22,6 @@ const maxIdleWaiting, maxIdle = 2 * time.Second, 8 * time.Second
 // folderStates is what a stream knows about the files of its folder.
 type folderStates struct {
 	rows  rowStates
-	all   tally
 	aside asideStates
 }
 
@@ -30,17 +30,19 @@ type asideStates struct {
 	pace
 	folders []asideFolder
 	version fs.Version // of the page's folder, which changes with each move
+	begun   time.Time
 	err     error
 }
 
 func (s *asideStates) update(r *request, d *folderData) {
-	if !d.Watched || !s.ready(s.version != d.Attr.Version) {
+	isCurrent := s.err == nil && r.isSettled(s.begun)
+	if !d.Watched || isCurrent || !s.ready(s.version != d.Attr.Version) {
 		return
 	}
 
-	begun := time.Now()
+	s.begun = time.Now()
 	folders, err := r.asideOf(d.Path)
-	s.ended(begun, !slices.Equal(folders, s.folders), maxIdle)
+	s.ended(s.begun, !slices.Equal(folders, s.folders), maxIdle)
 	s.folders, s.version, s.err = folders, d.Attr.Version, err
 }
 
@@ -86,15 +88,18 @@ func (d *folderData) addStates(r *request, s *folderStates) {
 		return
 	}
 
-	s.all.countFurther(r, d, deep, news)
+	t := r.tallyOf(d.Path, deep)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.countFurtherLocked(r, d, deep, news)
 	for _, row := range d.Rows {
 		if deep && row.Attr.IsDir() {
-			row.Needy = max(s.all.below[row.Name], s.all.belowSoFar[row.Name])
+			row.Needy = max(t.below[row.Name], t.belowSoFar[row.Name])
 		}
 	}
-	d.Attention.Counting = !s.all.complete
-	d.Attention.Files = max(d.Attention.Files, s.all.files, s.all.soFar)
-	d.Attention.Err = cmp.Or(d.Attention.Err, s.all.err)
+	d.Attention.Counting = !t.complete
+	d.Attention.Files = max(d.Attention.Files, t.files, t.soFar)
+	d.Attention.Err = cmp.Or(d.Attention.Err, t.err)
 }
 
 // A stamp changes when a file's outcome stops being valid, or the right to read it may have.
@@ -146,6 +151,9 @@ func (s *rowStates) update(r *request, d *folderData) (news bool) {
 
 // A tally counts the files that need a person in a folder that has subfolders, or several pages.
 type tally struct {
+	streams int // that share it; guarded by Server.mu
+
+	mu sync.Mutex // is held during a query
 	pace
 	files    int            // as of the last complete count
 	below    map[string]int // those of them in each subfolder, by its name
@@ -153,6 +161,7 @@ type tally struct {
 	complete bool
 	err      error
 	version  fs.Version // of the folder, at the last query
+	begun    time.Time  // the last count, which may be under way
 
 	// The count that is under way in a large folder.
 	after      string
@@ -165,11 +174,17 @@ type tally struct {
 // stepsAtOnce is how many steps through a large folder follow each other without a rest.
 const stepsAtOnce = 4
 
-// countFurther counts the next part of a large folder. The leader serves one query about folders at
-// a time, so a single one about a million files would hold up all other pages.
-func (t *tally) countFurther(r *request, d *folderData, deep, news bool) {
+// countFurtherLocked counts the next part of a large folder. The leader serves one query about
+// folders at a time, so a single one about a million files would hold up all other pages.
+func (t *tally) countFurtherLocked(r *request, d *folderData, deep, news bool) {
 	isSmall := !d.Unsorted && t.took <= stepsAtOnce // so it can follow each change
-	if !t.ready(isSmall && (news || t.version != d.Attr.Version)) {
+	defer func() {
+		if t.after != "" {
+			r.renderBy(latest(t.rested, t.due))
+		}
+	}()
+	isCurrent := t.after == "" && t.err == nil && r.isSettled(t.begun)
+	if isCurrent || !t.ready(isSmall && (news || t.version != d.Attr.Version)) {
 		return
 	}
 	t.version = d.Attr.Version
@@ -177,10 +192,16 @@ func (t *tally) countFurther(r *request, d *folderData, deep, news bool) {
 	begun, more := time.Now(), true
 	for i := 0; i < stepsAtOnce && more; i++ {
 		step, err := r.stepThrough(d.Path, t.after, deep)
+		if r.Context().Err() != nil { // the other pages go on from here
+			return
+		}
 		t.err = err
 		if err != nil {
 			t.ended(begun, false, maxIdle)
 			return
+		}
+		if t.steps == 0 {
+			t.begun = begun
 		}
 		t.soFar, t.steps = t.soFar+len(step.files), t.steps+1
 		t.countBelow(d.Path, step.files)

@@ -16,13 +16,14 @@ import (
 type samples struct{ trend.Record }
 
 // run measures the cluster until ctx ends.
-func (s *samples) run(ctx context.Context, o *Options) {
+func (s *samples) run(ctx context.Context, o *Options, c *changes) {
 	s.Run(ctx, o.Dir, o.Log, func(ctx context.Context) (r trend.Reading, err error) {
 		st, err := o.Meta.Status(ctx)
 		if err != nil {
 			return r, err
 		}
 		r.Applied = st.Applied
+		c.observe(st.Applied)
 		if r.Space, err = o.Meta.StatFS(ctx); err != nil {
 			return r, err
 		}

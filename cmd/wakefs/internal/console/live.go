@@ -63,19 +63,30 @@ func (r *request) stream(rt route) error {
 }
 
 // follow renders a page again and again, and sends an event for each that differs from the last.
+// See changes.go for how often.
 func (r *request) follow(rt route, updates chan<- []byte) {
 	defer r.survive()
-	r.memory.folder = new(folderStates)
+	r.memory.folder, r.memory.tallies = new(folderStates), map[tallyKey]*tally{}
+	defer r.releaseTallies()
 	seed, last := maphash.MakeSeed(), uint64(0)
-	for {
-		var answer reply
+	for more := true; more; more = fs.Sleep(r.Context(), refreshEvery) == nil {
 		err := r.admit(rt.role)
 		if errors.Is(err, errNoLogin) {
 			return // the browser connects again, and is refused
-		} else if err == nil {
+		}
+		r.memory.changed = r.s.lastChange(r.Context())
+		begun := time.Now()
+		if err == nil && begun.Sub(r.memory.changed) > quietAfter && begun.Before(r.memory.rested) {
+			continue
+		}
+
+		var answer reply
+		r.memory.rested = begun.Truncate(maxQuiet).Add(maxQuiet) // together, pages share their queries
+		if err == nil {
 			answer, err = rt.handle(r)
 		}
-		if err != nil {
+		hasFailed := err != nil
+		if hasFailed {
 			failure := r.failure(err).(*page)
 			answer, failure.Live = failure, rt.pattern != "GET /pulse"
 		}
@@ -88,12 +99,14 @@ func (r *request) follow(rt route, updates chan<- []byte) {
 			r.s.o.Log.Error("a page of the console cannot be rendered; please report this", "page", p.template, "err", err)
 			return
 		}
+
+		r.renderBy(begun.Add(quietFactor * time.Since(begun)))
+		if hasFailed || p.Health.Problems > 0 {
+			r.renderBy(begun)
+		}
 		if sum := maphash.Bytes(seed, b); sum != last {
 			last = sum
 			updates <- event(b)
-		}
-		if fs.Sleep(r.Context(), refreshEvery) != nil {
-			return
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/sessions"
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
@@ -71,6 +72,7 @@ func testServer(t *testing.T, status func(context.Context) (admin.Status, error)
 	}
 	s := &Server{sessions: store, streams: map[string]int{}, stopping: make(chan struct{})}
 	s.status.fetch = status
+	s.changes.status.fetch = func(context.Context) (st fs.MetaStatus, _ error) { return st, nil }
 	s.acted.Store(new(time.Time))
 	return s, &http.Cookie{Name: "wakefs", Value: token}
 }

@@ -27,10 +27,14 @@ type request struct {
 	asked bool
 	// memory lasts from one rendering of an event stream to the next.
 	memory struct {
-		folder  *folderStates            // nil outside a stream
-		watched map[string]*folderStates // see needyAmong
+		folder  *folderStates           // nil outside a stream
+		watched map[string]*asideStates // see needyAmong
+		tallies map[tallyKey]*tally     // nil outside a stream
 		changes map[fs.InvocationID][]admin.PathChange
 		descent lastDescent
+
+		changed time.Time // see lastChange
+		rested  time.Time // unless something changes, the page is not rendered earlier
 	}
 }
 

@@ -80,6 +80,7 @@ type Server struct {
 
 	status   shared[admin.Status]
 	activity shared[[]admin.Activity]
+	changes  changes
 	acted    atomic.Pointer[time.Time] // the end of the last action, which later pages must show
 	samples  samples
 	repairs  repairs
@@ -88,6 +89,7 @@ type Server struct {
 	mu      sync.Mutex
 	notices map[string]notice // for the next page of each session, by its hash
 	streams map[string]int    // open event streams, by key
+	tallies map[tallyKey]*tally
 }
 
 // New returns a Server. The caller must call Run.
@@ -95,7 +97,7 @@ func New(o Options) *Server {
 	s := &Server{
 		o: o, mux: http.NewServeMux(), stopping: make(chan struct{}),
 		files:   client.New(client.Options{Meta: o.Meta, Stripes: o.Stripes, Clock: o.Clock, Log: o.Log, Inlined: o.Inlined}),
-		notices: map[string]notice{}, streams: map[string]int{},
+		notices: map[string]notice{}, streams: map[string]int{}, tallies: map[tallyKey]*tally{},
 	}
 	var err error
 	if s.sessions, err = sessions.Open(o.Dir); err != nil {
@@ -110,6 +112,7 @@ func New(o Options) *Server {
 	s.activity.fetch = func(ctx context.Context) ([]admin.Activity, error) {
 		return admin.ListActivity.Call(ctx, o.Node, admin.None{})
 	}
+	s.changes.status.fetch = func(ctx context.Context) (fs.MetaStatus, error) { return o.Meta.Status(ctx) }
 	s.acted.Store(new(time.Time))
 	if o.Proxy != nil {
 		s.proxy = *o.Proxy
@@ -133,7 +136,7 @@ func (s *Server) Run(ctx context.Context) {
 	defer close(s.stopping)
 	var background sync.WaitGroup
 	defer background.Wait()
-	background.Go(func() { s.samples.run(ctx, &s.o) })
+	background.Go(func() { s.samples.run(ctx, &s.o, &s.changes) })
 	background.Go(func() { s.sweepDeliveries(ctx) })
 	background.Go(func() { s.adoptEarlierLinks(ctx) })
 	for fs.Sleep(ctx, keepAliveEvery) == nil {

@@ -78,13 +78,7 @@ func (s *shared[T]) latest() *fetched[T] {
 const maxAge = 900 * time.Millisecond
 
 // freshSince returns the earliest time of a result that a page may show.
-func (s *Server) freshSince() time.Time {
-	since, acted := time.Now().Add(-maxAge), *s.acted.Load()
-	if acted.After(since) {
-		return acted
-	}
-	return since
-}
+func (s *Server) freshSince() time.Time { return latest(time.Now().Add(-maxAge), *s.acted.Load()) }
 
 // lacksLeader reports whether a status call has waited for a leader until it ended. That takes
 // seconds, so counted from the call's beginning the result would be too old for every page.

@@ -63,7 +63,7 @@ func (r *request) needyAmong(watched []string) (list []asideFolder) {
 		return nil
 	}
 	known := r.memory.watched
-	r.memory.watched = map[string]*folderStates{}
+	r.memory.watched = map[string]*asideStates{}
 
 	files := map[string]int{}
 	for _, dir := range watched {
@@ -73,15 +73,19 @@ func (r *request) needyAmong(watched []string) (list []asideFolder) {
 		}
 		s := known[dir]
 		if s == nil {
-			s = new(folderStates)
+			s = new(asideStates)
 		}
 		r.memory.watched[dir] = s
 
 		d := &folderData{place: placeOf(dir, a), Watched: true}
-		s.all.countFurther(r, d, true, false)
-		files[dir] = max(s.all.files, s.all.soFar)
-		s.aside.update(r, d)
-		for _, f := range s.aside.folders {
+		t := r.tallyOf(dir, true)
+		t.mu.Lock()
+		t.countFurtherLocked(r, d, true, false)
+		files[dir] = max(t.files, t.soFar)
+		t.mu.Unlock()
+
+		s.update(r, d)
+		for _, f := range s.folders {
 			if !isWithinAny(f.Path, watched) {
 				files[f.Path] = f.Files
 			}

@@ -1,0 +1,47 @@
+package console
+
+// The open pages that count the same folder for the same reader share one tally. It ends with the
+// last of their streams.
+
+type tallyKey struct {
+	dir    string
+	deep   bool
+	reader string // the key of the login; empty for those who see everything
+}
+
+// tallyOf returns the tally of a folder. Outside a stream, that is a new one.
+func (r *request) tallyOf(dir string, deep bool) *tally {
+	if r.memory.tallies == nil {
+		return new(tally)
+	}
+	key := tallyKey{dir: dir, deep: deep}
+	if !r.user.Viewer() {
+		key.reader = r.user.session.Key
+	}
+	if t := r.memory.tallies[key]; t != nil {
+		return t
+	}
+
+	r.s.mu.Lock()
+	defer r.s.mu.Unlock()
+	t := r.s.tallies[key]
+	if t == nil {
+		t = new(tally)
+		r.s.tallies[key] = t
+	}
+	t.streams++
+	r.memory.tallies[key] = t
+	return t
+}
+
+// releaseTallies is called at the end of a stream.
+func (r *request) releaseTallies() {
+	r.s.mu.Lock()
+	defer r.s.mu.Unlock()
+	for key, t := range r.memory.tallies {
+		t.streams--
+		if t.streams == 0 {
+			delete(r.s.tallies, key)
+		}
+	}
+}
