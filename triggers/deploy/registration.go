@@ -79,8 +79,11 @@ func (d *Deployer) SetDisabled(ctx context.Context, name string, disabled bool) 
 	if i < 0 {
 		return fs.Errorf("function", fs.KindNotFound, name, "no such function; see `wakefs function list`")
 	}
-	op := &fs.SetTrigger{Name: name, Source: list[i].Source, Disabled: disabled, Refused: list[i].Refused}
-	if _, err := d.c.Meta().Propose(ctx, &fs.Tx{Time: d.clock(), Ops: []fs.Op{op}}, fs.Committed); err != nil {
+	ops, err := registry.Switch(ctx, d.c.Meta(), &list[i], disabled, false)
+	if err != nil {
+		return err
+	}
+	if _, err := d.c.Meta().Propose(ctx, &fs.Tx{Time: d.clock(), Ops: ops}, fs.Committed); err != nil {
 		return err
 	}
 	d.orders.disabled[name] = disabled

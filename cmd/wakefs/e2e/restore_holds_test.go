@@ -95,6 +95,15 @@ func TestRestoreDisablesSend(t *testing.T) {
 			t.Errorf("only send should be disabled, but the list has %q", line)
 		}
 	}
+	const warning = "function copy is disabled since the restore"
+	if said, _, _ := w.site.run("status"); !strings.Contains(said, warning) {
+		t.Errorf("the status lacks %q:\n%s", warning, said)
+	}
+	w.site.ok("function", "disable", "copy")
+	if said, _, _ := w.site.run("status"); strings.Contains(said, warning) {
+		t.Errorf("the warning outlasts its confirmation:\n%s", said)
+	}
+
 	w.site.ok("function", "set", "copy", "Prefix=second")
 	w.site.ok("function", "enable", "copy")
 	w.site.ok("function", "wait", "copy")

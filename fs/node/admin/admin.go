@@ -119,6 +119,8 @@ type (
 		Refused string       `json:"refused,omitempty"`
 		On      List[string] `json:"on"`
 		Owner   uint32       `json:"owner"`
+		// Rewound says that a restore or recovery has disabled the function.
+		Rewound bool `json:"rewound,omitempty"`
 		// OwnerIs says that the function is disabled because of its owner's account.
 		OwnerIs  fs.Bar    `json:"owner_is,omitempty"`
 		Deployed time.Time `json:"deployed"` // 1970 if never deployed

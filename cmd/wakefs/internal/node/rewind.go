@@ -5,6 +5,7 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -53,8 +54,11 @@ func (n *Node) disableSenders(ctx context.Context) error {
 			continue
 		}
 
-		op := &fs.SetTrigger{Name: t.Name, Source: t.Source, Disabled: true, Refused: t.Refused}
-		if _, err := n.session.Propose(ctx, &fs.Tx{Time: n.clock(), Ops: []fs.Op{op}}, fs.Committed); err != nil {
+		ops, err := registry.Switch(ctx, n.session, t, true, true)
+		if err != nil {
+			return err
+		}
+		if _, err := n.session.Propose(ctx, &fs.Tx{Time: n.clock(), Ops: ops}, fs.Committed); err != nil {
 			return err
 		}
 		n.log.Warn("a function that uses the network is disabled after the restore or recovery; "+

@@ -110,6 +110,9 @@ func (h *triggerHandlers) judgedRow(ctx context.Context, t *fs.Trigger) (row adm
 	if row.OwnerIs, err = registry.BarOf(ctx, h.accounts, t); err != nil {
 		return row, err
 	}
+	if row.Rewound, err = registry.IsRewound(ctx, h.session, t); err != nil {
+		return row, err
+	}
 
 	err = h.addProblems(ctx, &row, t)
 	row.Attention = diagnosis.OfFunction(&row)

@@ -144,6 +144,9 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 	case f.OwnerIs != "":
 		add(admin.WarningFunctionWaits, fmt.Sprintf("is disabled, since the account of user %d is %s, and %s", f.Owner, f.OwnerIs, waiting),
 			f.OwnerIs.Advice())
+	case f.Rewound:
+		add(admin.WarningFunctionWaits, "is disabled since the restore or recovery, because it would repeat its latest requests",
+			"give send a new Prefix first; then, unless you confirm it with `wakefs function disable`, run", "function", "enable", f.Name)
 	case !enabled:
 	case f.Missing && f.Backlog > 0:
 		add(admin.WarningFunctionWaits, "has no script, and "+waiting,
