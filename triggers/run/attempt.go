@@ -54,7 +54,7 @@ func (a *attempt) run(ctx context.Context) CallEnd {
 	}
 
 	if a.rerun != nil {
-		if err := a.host.Rerun(a.rerun.after, a.rerun.files); err != nil { // the first run's commit would fail as well
+		if err := a.host.Rerun(a.rerun.after, a.rerun.files); err != nil { // a commit would fail too
 			f.aborted = fs.E("call", fs.KindConflict, "", err)
 			return classify(f)
 		}

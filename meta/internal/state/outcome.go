@@ -58,7 +58,7 @@ type outcome struct {
 	seen        fs.TxNum        // only for a unit: the last Tx that its call has seen (unit_unseen.go)
 	madeBy      fs.InvocationID // only for the entry of a source (outcome_remade.go)
 	original    original        // only for the entry of a copy (outcome_copies.go)
-	size        int64           // of the file in bytes, if its call may have added up (outcome_overlap.go)
+	size        int64           // in bytes, if the call may have added up (outcome_overlap.go)
 }
 
 // marks are further facts about an outcome. The values are stored.

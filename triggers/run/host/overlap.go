@@ -98,7 +98,7 @@ func (h *Host) KeepsItsInputs() bool {
 	return true
 }
 
-// Rerun begins the call with resized files, and with the changes of an earlier run unless tx is nil.
+// Rerun begins the call with resized files, and with the changes of an earlier run, if tx is set.
 // It must precede the call's reads. Abandon spares the data of those changes.
 func (h *Host) Rerun(tx *fs.Tx, files Resizes) error {
 	if len(files) > 0 {
@@ -144,8 +144,9 @@ func (h *Host) AddsAgain(direct, second *Host) (bool, error) {
 		}
 
 		agrees, err := h.tablesAgree(direct, second, out.name())
+		// The state may only list the contents that the function has seen.
 		if !agrees && err == nil && least == ofState && direct != h {
-			agrees, err = resultsAgree(direct, second) // the state may only list the contents that it has seen
+			agrees, err = resultsAgree(direct, second)
 		}
 		if !agrees || err != nil {
 			return true, err
