@@ -191,7 +191,8 @@ func (t *txn) outcomeOfCall(op *fs.Ack, inv *fs.Invocation, n *inode, reason str
 	if op.Certain {
 		o.marks |= markCertain
 	}
-	if n.IsRegular() && (inv.AddedUp || !op.Certain) {
+	// A call with a read view commits although its file has grown meanwhile.
+	if n.IsRegular() && o.covers >= n.DataVersion && (inv.AddedUp || !op.Certain) {
 		o.size = n.Size
 	}
 	if op.Step == 0 && t.wroteNothing() {
