@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
@@ -30,6 +31,8 @@ type overlap struct {
 	path  string // of one of them; empty if there is none
 	files []fs.Ino
 	sizes map[fs.Ino]int64 // see fs.Repetition.OldSize
+	// asRead keeps the call's files from growing between its runs.
+	asRead host.Resizes
 }
 
 func (o *overlap) add(e *fs.Event, rep *fs.Repetition) {
@@ -72,7 +75,8 @@ func (a *attempt) judgeOverlap(ctx context.Context) CallEnd {
 	switch {
 	case err != nil || isSafe:
 		f.lostErr = err
-	case a.runner.conflicts(ctx, a.tx.Pre, nil): // the runs may have seen different tables
+	case a.runner.conflicts(ctx, a.tx.Pre, nil), a.runner.conflicts(ctx, a.host.OutputsAsRead(), nil):
+		// The runs may have seen different tables.
 		f.commitErr = fs.Errorf("commit", fs.KindConflict, "", "its reads conflicted with another change")
 	default:
 		f.storeErr = a.host.RefuseOverlap(a.overlap.path)
@@ -83,6 +87,14 @@ func (a *attempt) judgeOverlap(ctx context.Context) CallEnd {
 func (a *attempt) addsOnce(ctx context.Context) (passed bool, err error) {
 	if !a.host.KeepsItsInputs() {
 		return false, nil
+	}
+
+	files := slices.Clone(a.overlap.files)
+	for i := range a.call {
+		files = append(files, a.call[i].Event.Ino)
+	}
+	if a.overlap.asRead, err = a.host.AsRead(files); err != nil {
+		return false, err
 	}
 	if passed, err = a.onlyLogsCalls(ctx); passed || err != nil {
 		return passed, err
@@ -184,6 +196,10 @@ func (a *attempt) again(r rerun) *attempt {
 			call[i].Event.Size = file.Size()
 		}
 	}
+
+	files := maps.Clone(a.overlap.asRead)
+	maps.Copy(files, r.files)
+	r.files = files
 	return &attempt{
 		runner: a.runner, trigger: a.trigger, prog: a.prog, call: call, pass: a.pass, dryRun: true,
 		entry: &funcapi.Entry{}, rerun: &r,

@@ -134,6 +134,37 @@ func TestFunctionMustKnowTheRowsOfAGrownFile(t *testing.T) {
 	n.says(exitOK, []string{"fsck"}, "clean")
 }
 
+// After a few conflicts, a call commits although its file has grown since it was read.
+func TestPositionFollowsAFileThatKeepsGrowing(t *testing.T) {
+	n := startNode(t)
+	n.script("mkdir -p mnt/in")
+	for _, rule := range []string{"arrive", "ready"} {
+		n.deployNamed(rule, "//wake:on "+rule+" /in/*", keepsPosition)
+	}
+	n.installScript("command", `done=$(cat lines 2>/dev/null || echo 0); tail -n +$((done+1)) "$1" >/tmp/new
+		cat /tmp/new >>"$2/table"; echo $((done + $(wc -l </tmp/new))) >lines`, "{file} {out}")
+
+	n.eachThenWait("for pause in 0.002 0.01 0.05; do for i in $(seq 60); do echo $pause $i >>in/a; sleep $pause; done; done")
+	n.prints("cmp in/a arrive && cmp in/a ready && cmp in/a command/table", "")
+}
+
+// Under //wake:append, other calls extend the table between the runs of a call.
+func TestPositionsOfFilesThatShareATable(t *testing.T) {
+	n := startNode(t)
+	n.deployNamed("table", "//wake:on ready /in/*\n//wake:append /NAME", `text, _ := c.ReadText(e.Path)
+		seen, _ := c.ReadText("/state/NAME/" + e.Name)
+		c.WriteFile("/state/NAME/"+e.Name, []byte(text))
+		out, err := c.Append("/NAME")
+		if err != nil {
+			return err
+		}
+		out.WriteString(text[len(seen):])
+		return out.Close()`)
+
+	n.eachThenWait("mkdir -p in; for i in $(seq 100); do for f in a b c d e f; do echo $f$i >>in/$f; done; sleep 0.02; done")
+	n.prints(`test "$(sort in/*)" = "$(sort table)"`, "")
+}
+
 func TestGrownFileStaysProtected(t *testing.T) {
 	const onFile = "//wake:on ready /in/*"
 	n := startNode(t)

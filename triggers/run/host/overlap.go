@@ -88,6 +88,17 @@ func (h *Host) MayAddAgain(file string, old fs.Overlap) bool {
 	return hasRead && h.table() != nil
 }
 
+// OutputsAsRead returns preconditions that hold if no other writer has changed the files that the
+// call writes. Its own Tx may do without them, as under //wake:append.
+func (h *Host) OutputsAsRead() []fs.Pre {
+	return slices.DeleteFunc(slices.Clone(h.spec.Tx().Pre), func(p fs.Pre) bool {
+		if p.Kind == fs.PreEntry {
+			return p.Child != 0 && h.outputs.byIno[p.Child] == nil
+		}
+		return h.outputs.byIno[p.Ino] == nil
+	})
+}
+
 // KeepsItsInputs reports whether a second run would find the files that the call has read.
 func (h *Host) KeepsItsInputs() bool {
 	for name := range h.inputs.paths {

@@ -18,6 +18,9 @@ type Resizes map[fs.Ino]Resize
 type Resize struct {
 	Kept  int64
 	Added []byte
+
+	mtime   int64 // ns
+	version fs.Version
 }
 
 // Size returns the new size in bytes.
@@ -25,6 +28,11 @@ func (r Resize) Size() int64 { return r.Kept + int64(len(r.Added)) }
 
 // maxLine is the length in bytes from which a line is cut.
 const maxLine = 64 << 10
+
+// AsRead returns files as the call has read them, although a writer may append to them meanwhile.
+func (h *Host) AsRead(files []fs.Ino) (Resizes, error) {
+	return h.resizeEach(files, func(_ fs.Ino, size int64) (Resize, error) { return Resize{Kept: size}, nil })
+}
 
 // WithLastLineRepeated returns files that are one line longer.
 func (h *Host) WithLastLineRepeated(files []fs.Ino) (Resizes, error) {
@@ -69,12 +77,21 @@ func (h *Host) resizeEach(files []fs.Ino, resize func(ino fs.Ino, size int64) (R
 		}
 
 		a, err := h.spec.GetAttr(h.ctx, ino)
-		if err == nil && a.Size > 0 {
-			all[ino], err = resize(ino, a.Size)
-		}
 		if err != nil {
 			return nil, err
 		}
+		if a.Size == 0 {
+			continue
+		}
+
+		r, err := resize(ino, a.Size)
+		if err != nil {
+			return nil, err
+		}
+		if r.mtime, r.version = a.Mtime, a.DataVersion; r.Size() != a.Size {
+			r.mtime, r.version = a.Mtime+int64(time.Second), a.DataVersion+1
+		}
+		all[ino] = r
 	}
 	return all, nil
 }
@@ -110,9 +127,7 @@ type resizedView struct {
 
 func (v *resizedView) resize(a fs.Attr, err error) (fs.Attr, error) {
 	if r, ok := v.files[a.Ino]; ok {
-		a.Size = r.Size()
-		a.Mtime += int64(time.Second)
-		a.DataVersion++
+		a.Size, a.Mtime, a.DataVersion = r.Size(), r.mtime, r.version
 	}
 	return a, err
 }
@@ -136,14 +151,24 @@ func (v *resizedView) ReadDir(ctx context.Context, dir fs.Ino, after string, lim
 	return entries, err
 }
 
-// Extents implements fs.Speculation. A reader ignores the extents beyond a file's size.
+// Extents implements fs.Speculation.
 func (v *resizedView) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
-	a, extents, err := v.Speculation.Extents(ctx, ino, off, length)
-	r := v.files[ino]
-	if err == nil && len(r.Added) > 0 && off < r.Size() && length > r.Kept-off {
-		extents = append(slices.Clip(extents), fs.Extent{Off: r.Kept, Len: int64(len(r.Added)), Inline: r.Added})
+	a, stored, err := v.Speculation.Extents(ctx, ino, off, length)
+	r, isResized := v.files[ino]
+	if err != nil || !isResized {
+		return a, stored, err
 	}
 
-	a, err = v.resize(a, err)
-	return a, extents, err
+	var extents []fs.Extent
+	for _, e := range stored {
+		if e.Off < r.Kept && off < r.Kept {
+			extents = append(extents, e.Slice(e.Off, min(e.End(), r.Kept)))
+		}
+	}
+	if len(r.Added) > 0 && off < r.Size() && length > r.Kept-off {
+		extents = append(extents, fs.Extent{Off: r.Kept, Len: int64(len(r.Added)), Inline: r.Added})
+	}
+
+	a, _ = v.resize(a, nil)
+	return a, extents, nil
 }
