@@ -88,7 +88,8 @@ func (h *Host) resizeEach(files []fs.Ino, resize func(ino fs.Ino, size int64) (R
 		if err != nil {
 			return nil, err
 		}
-		if r.mtime, r.version = a.Mtime, a.DataVersion; r.Size() != a.Size {
+		r.mtime, r.version = a.Mtime, a.DataVersion
+		if r.Size() != a.Size {
 			r.mtime, r.version = a.Mtime+int64(time.Second), a.DataVersion+1
 		}
 		all[ino] = r
