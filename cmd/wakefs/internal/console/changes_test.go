@@ -105,3 +105,20 @@ func TestSettledCountIsNotRepeated(t *testing.T) {
 		}
 	}
 }
+
+func TestNewPageRepeatsASharedCount(t *testing.T) {
+	r := requestTo(t, map[string]error{string(admin.ShowFolder): fs.KindCorrupt})
+	later := time.Now().Add(time.Hour)
+	shared := &tally{streams: 1, complete: true, begun: later, pace: pace{rested: later, due: later}}
+	key := tallyKey{dir: "/in", deep: true}
+	if !r.user.Viewer() {
+		key.reader = r.user.session.Key
+	}
+	r.s.tallies, r.memory.tallies = map[tallyKey]*tally{key: shared}, map[tallyKey]*tally{}
+	r.memory.changed = time.Now()
+
+	r.tallyOf("/in", true).countFurtherLocked(r, &folderData{place: place{Path: "/in"}}, true, false)
+	if shared.err == nil {
+		t.Error("the page shows the count of an earlier page")
+	}
+}

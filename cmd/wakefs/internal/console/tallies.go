@@ -1,5 +1,7 @@
 package console
 
+import "time"
+
 // The open pages that count the same folder for the same reader share one tally. It ends with the
 // last of their streams.
 
@@ -23,15 +25,27 @@ func (r *request) tallyOf(dir string, deep bool) *tally {
 	}
 
 	r.s.mu.Lock()
-	defer r.s.mu.Unlock()
 	t := r.s.tallies[key]
 	if t == nil {
 		t = new(tally)
 		r.s.tallies[key] = t
 	}
 	t.streams++
+	r.s.mu.Unlock()
+
 	r.memory.tallies[key] = t
+	t.countSoon()
 	return t
+}
+
+// countSoon ends the rest of a tally, so that a page which has just been opened is up to date.
+func (t *tally) countSoon() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.rested, t.due = time.Time{}, time.Time{}
+	if t.after == "" {
+		t.begun = time.Time{}
+	}
 }
 
 // releaseTallies is called at the end of a stream.
