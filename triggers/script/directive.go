@@ -152,9 +152,9 @@ func (d *directives) apply(pos token.Pos, verb string, args []word, text string)
 	case "append":
 		d.appends(pos, args)
 	case "publish":
-		d.resultPaths(pos, verb, args, &d.spec.Publish)
+		d.resultPaths(pos, verb, text, args, &d.spec.Publish)
 	case "overwrite":
-		d.resultPaths(pos, verb, args, &d.spec.Overwrite)
+		d.resultPaths(pos, verb, text, args, &d.spec.Overwrite)
 	case "budget":
 		d.budget(pos, args)
 	case "concurrency":

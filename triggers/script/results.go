@@ -7,13 +7,14 @@ import (
 	"strings"
 )
 
-// resultPaths parses //wake:publish PATH… and //wake:overwrite PATH….
-func (d *directives) resultPaths(pos token.Pos, verb string, paths []word, list *[]string) {
+// resultPaths parses //wake:publish PATH… and //wake:overwrite PATH…, whose whole line is text. A
+// star in the value of a parameter is part of a name.
+func (d *directives) resultPaths(pos token.Pos, verb, text string, paths []word, list *[]string) {
 	if len(paths) == 0 {
 		d.errorf(pos, "usage: //wake:%s PATH…, as in //wake:%[1]s /outbox", verb)
 	}
 	for _, a := range paths {
-		if !path.IsAbs(a.text) || strings.Contains(a.text, "*") {
+		if !path.IsAbs(a.text) || (strings.Contains(a.text, "*") && strings.Contains(text, "*")) {
 			d.errorf(a.pos, "%q is not a path that starts with /; a folder stands for all below it", a.text)
 			continue
 		}
