@@ -135,6 +135,9 @@ type Repetition struct {
 	Overlap *Overlap
 	// OldSize is how many bytes of the arrival's own file that call has had, or 0 if that is unknown.
 	OldSize int64
+	// OtherVersion says that another version of the function than the live one has had old bytes
+	// which OldSize does not describe.
+	OtherVersion bool
 }
 
 // An Overlap has the files of an arrival that hold bytes which an earlier call has had: a file that

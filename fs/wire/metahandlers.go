@@ -350,7 +350,7 @@ func serveRepetition(ctx context.Context, m fs.Meta, r *request) error {
 		for _, file := range *rep.Overlap {
 			r.out = fs.AppendUint(r.out, file)
 		}
-		r.out = fs.AppendInt(r.out, rep.OldSize)
+		r.out = fs.AppendBool(fs.AppendInt(r.out, rep.OldSize), rep.OtherVersion)
 	}
 	return err
 }

@@ -283,7 +283,7 @@ func (s *metaSession) Repetition(ctx context.Context, trigger string, id fs.Invo
 		for range cl.d.Count() {
 			*rep.Overlap = append(*rep.Overlap, fs.Ino(cl.d.Uint()))
 		}
-		rep.OldSize = cl.d.Int()
+		rep.OldSize, rep.OtherVersion = cl.d.Int(), cl.d.Bool()
 	}
 	return rep, cl.decodeErr()
 }

@@ -20,9 +20,11 @@ import (
 //  1. A second run on top of the first has only old bytes, so it must leave the table as it is.
 //  2. A function that only knows which whole deliveries it has seen passes that. So each file with
 //     old bytes gets one more line, and the second run is repeated. It must leave the same table as
-//     a direct run, which has the longer files too, but not the changes of the first.
+//     a direct run, which has the longer files too, but not the changes of the first. The same goes
+//     for a folder that lacks one of its old files, since a function may only know the set of names.
 //  3. A function whose position is new or lost passes both. So a direct run on the bytes that the
-//     earlier call has had must leave the table as it was.
+//     earlier call has had must leave the table as it was. If those bytes are not known, the same
+//     version of the function must have made that call.
 //
 // A log is no table if it gets as many lines when the files have no rows.
 
@@ -31,6 +33,8 @@ type overlap struct {
 	path  string // of one of them; empty if there is none
 	files []fs.Ino
 	sizes map[fs.Ino]int64 // see fs.Repetition.OldSize
+	// ofOtherVersion is the path of one with fs.Repetition.OtherVersion, or empty.
+	ofOtherVersion string
 	// asRead keeps the call's files from growing between its runs.
 	asRead host.Resizes
 }
@@ -46,6 +50,9 @@ func (o *overlap) add(e *fs.Event, rep *fs.Repetition) {
 	}
 	if rep.OldSize > 0 {
 		o.sizes[e.Ino] = rep.OldSize
+	}
+	if rep.OtherVersion {
+		o.ofOtherVersion = e.Path
 	}
 }
 
@@ -73,6 +80,8 @@ func (a *attempt) judgeOverlap(ctx context.Context) CallEnd {
 	}
 
 	switch {
+	case isSafe && err == nil && a.mayHaveNewPosition():
+		f.storeErr = a.host.RefuseOtherVersion(a.overlap.ofOtherVersion)
 	case err != nil || isSafe:
 		f.lostErr = err
 	case a.runner.conflicts(ctx, a.tx.Pre, nil), a.runner.conflicts(ctx, a.host.OutputsAsRead(), nil):
@@ -102,6 +111,9 @@ func (a *attempt) addsOnce(ctx context.Context) (passed bool, err error) {
 
 	if passed, err = a.agreesWithSecondRun(ctx, nil); passed {
 		passed, err = a.knowsRows(ctx)
+	}
+	if passed {
+		passed, err = a.knowsParts(ctx)
 	}
 	if passed {
 		passed, err = a.knowsEarlierCall(ctx)
@@ -139,6 +151,28 @@ func (a *attempt) knowsRows(ctx context.Context) (bool, error) {
 		}
 	}
 	return false, nil
+}
+
+// knowsParts is test 2 for a folder. A function that fails without the file has added nothing.
+func (a *attempt) knowsParts(ctx context.Context) (bool, error) {
+	parts := slices.DeleteFunc(slices.Clone(a.overlap.files), func(ino fs.Ino) bool {
+		return slices.ContainsFunc(a.call, func(inv fs.Invocation) bool { return inv.Event.Ino == ino })
+	})
+	files := a.overlap.asRead.WithoutLargest(parts)
+	if len(files) == 0 {
+		return true, nil
+	}
+
+	direct, second := a.again(rerun{files: files}), a.again(rerun{after: a.tx, files: files})
+	defer direct.cleanUp(ctx)
+	defer second.cleanUp(ctx)
+	for _, run := range []*attempt{second, direct} {
+		if isDone, err := run.runAgain(ctx); !isDone {
+			return err == nil, err
+		}
+	}
+	addsAgain, err := a.host.AddsAgain(direct.host, second.host)
+	return !addsAgain && err == nil, err
 }
 
 // agreesWithSecondRun is test 1, or with longer files test 2.
@@ -186,6 +220,11 @@ func (a *attempt) knowsEarlierCall(ctx context.Context) (bool, error) {
 		return false, &cutShort{endOfError(err)}
 	}
 	return direct.host.KeepsTablesOf(a.host, before.host)
+}
+
+// mayHaveNewPosition is test 3 for old bytes that no run can be given.
+func (a *attempt) mayHaveNewPosition() bool {
+	return a.overlap.ofOtherVersion != "" && a.host.KeepsMoreThanATable()
 }
 
 // again returns an attempt for a further run of the call.

@@ -41,6 +41,16 @@ const (
 		return c.WriteFile("/NAME/"+e.Name, []byte(text[len(seen):]))`
 )
 
+// ofParts makes such a body take the text of all parts in /in/d.
+func ofParts(body string) string {
+	return strings.ReplaceAll(body, "text, _ := c.ReadText(e.Path)", `parts, _ := c.Glob("/in/d/*.csv")
+		text := ""
+		for _, part := range parts {
+			more, _ := c.ReadText(part)
+			text += more
+		}`)
+}
+
 func (n *testNode) deployNamed(name, directives, body string) {
 	n.t.Helper()
 	n.deploy(name, strings.ReplaceAll(handler(directives, body), "NAME", name))
@@ -271,13 +281,6 @@ func TestLargeGrownFileIsCheckedOnAFollower(t *testing.T) {
 
 func TestFolderWithALateFileIsNotBookedAgain(t *testing.T) {
 	const onMarker = "//wake:on ready /in/*/done\n//wake:needs ."
-	const readsParts = `parts, _ := c.Glob("/in/d/*.csv")
-		text := ""
-		for _, part := range parts {
-			more, _ := c.ReadText(part)
-			text += more
-		}`
-	ofParts := strings.NewReplacer("text, _ := c.ReadText(e.Path)", readsParts).Replace
 	n := startNode(t)
 	n.deployNamed("rewrites", onMarker, ofParts(rewritesTable))
 	n.deployNamed("replaces", onMarker, ofParts(replacesRow))
@@ -301,6 +304,9 @@ func TestFunctionMustKnowThePartsOfAFolder(t *testing.T) {
 	n.script("mkdir -p mnt/in/day")
 	for name, script := range map[string]string{
 		"together": `book "$1"/*.csv >>"$2"`, "each": `for part in "$1"/*.csv; do book "$part"; done >>"$2"`,
+		"names": `[ "$(ls "$1")" = "$(cat names)" ] || cat "$1"/*.csv >>"$2"; ls "$1" >names`,
+		"count": `[ "$(ls "$1" | wc -l)" = "$(cat count)" ] || cat "$1"/*.csv >>"$2"; ls "$1" | wc -l >count`,
+		"list":  `for part in "$1"/*.csv; do grep -qsxF "$part" list || { cat "$part"; echo "$part" >>list; }; done >>"$2"`,
 	} {
 		n.installScript(name, bookUnlessSeen+script, "{dir} {out}/table", "--flat --match done --needs .")
 	}
@@ -308,9 +314,67 @@ func TestFunctionMustKnowThePartsOfAFolder(t *testing.T) {
 	n.eachThenWait("seq 1 2 >in/day/a.csv; date >in/day/done")
 	n.script("echo 3 >mnt/in/day/b.csv; date >mnt/in/day/done")
 	n.awaitFunctions(true)
-	n.prints("cat together/table each/table", "1\n2\n"+"1\n2\n3\n")
-	n.exits(exitAttention, "files together --check", "has grown since")
-	n.ok("function", "files", "each", "--check")
+	for _, name := range []string{"together", "names", "count"} {
+		n.expect(name+"/table", "1\n2\n")
+		n.exits(exitAttention, "files "+name+" --check", "has grown since")
+	}
+	for _, name := range []string{"each", "list"} {
+		n.expect(name+"/table", "1\n2\n3\n")
+		n.ok("function", "files", name, "--check")
+	}
+}
+
+// No run can show whether the position of a changed function is new, if the earlier bytes are those
+// of a folder or of a converter's result.
+func TestNewPositionBooksNothingTwice(t *testing.T) {
+	rules := map[string]string{
+		"folder": "//wake:on ready /in/*/done\n//wake:needs .", "converted": "//wake:on ready /whole/*", "joined": "//wake:on ready /joins/*",
+	}
+	n := startFollower(t)
+	deploy := func(name, kind, body string) {
+		t.Helper()
+		if kind == "folder" {
+			body = ofParts(body)
+		}
+		n.deployNamed(name+kind, rules[kind], body)
+	}
+	n.deployNamed("whole", "//wake:on ready /in/*.txt", converts)
+	n.deployNamed("joins", rules["folder"], ofParts(converts))
+	for kind := range rules {
+		deploy("new", kind, rewritesTable)
+		deploy("same", kind, keepsPosition)
+		deploy("edited", kind, keepsPosition)
+	}
+	deliver := func(part string) {
+		t.Helper()
+		n.script("cd mnt; mkdir -p in/d; printf %[1]s >>in/a.txt; printf %[1]s >in/d/%[1]s.csv; date >in/d/new.tmp; mv in/d/new.tmp in/d/done", part)
+		n.awaitFunctions(part == "b")
+	}
+
+	deliver("a")
+	for kind := range rules {
+		deploy("new", kind, keepsPosition)
+		deploy("edited", kind, "// A remark.\n"+keepsPosition)
+	}
+	deliver("b")
+	for kind := range rules {
+		n.expect("same"+kind, "ab")
+		for _, name := range []string{"new" + kind, "edited" + kind} {
+			n.expect(name, "a")
+			n.exits(exitAttention, "files "+name+" --check", "has grown since")
+		}
+		n.ok("function", "remove", "new"+kind, "--yes")
+		n.ok("function", "retry", "edited"+kind)
+		n.ok("function", "wait", "edited"+kind)
+	}
+
+	n.script("cd mnt; printf c >>in/a.txt; printf c >in/d/c.csv; date >in/d/done")
+	n.ok("function", "wait", "whole")
+	n.ok("function", "wait", "joins")
+	for kind := range rules {
+		n.ok("function", "wait", "edited"+kind)
+		n.expect("edited"+kind, "abc")
+	}
 }
 
 func TestRunOfAFolderWithALateFileBooksNothingTwice(t *testing.T) {

@@ -105,7 +105,7 @@ func (t *txn) noteCopyFor(w *subscriber, op *fs.Clone, from string, src, dst *in
 		o, o.madeBy = *inherited, 0
 	case s.isConverter(w):
 		return nil
-	case list.beginningOf(s.id, src, 0) != nil || list.userOfPart(s.id, src) != 0:
+	case list.beginningOf(s.id, src, 0) != nil || list.userOfPart(s.id, src) != nil:
 		o.marks = markGrown
 	case !isSelected:
 		return nil

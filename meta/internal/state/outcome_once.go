@@ -163,7 +163,7 @@ func (q *txQueue) recordRepetition(inv *fs.Invocation, s *stats) error {
 	}
 
 	s.hasOnce = true
-	err = orElse(q.recordSkipped(w, n, inv.Event.Path, last), q.recordMovedParts(w, s, n, inv.Event.Path, last.call))
+	err = orElse(q.recordSkipped(w, n, inv.Event.Path, last), q.recordMovedParts(w, s, n, inv.Event.Path, last))
 	return orElse(err, q.noteSent(s, inv.Event.Path, sent{event: inv.ID, ino: n.Ino, end: *last}))
 }
 
@@ -233,8 +233,8 @@ func RepetitionOf(r kv.Reader, trigger string, id fs.InvocationID, addsUp bool) 
 	if addsUp && rep.Call == 0 && err == nil {
 		rep.Overlap, err = w.overlap(r, s.id, &inv, n, list)
 	}
-	if last := list.beginningOf(s.id, n, markAddsUp); last != nil && rep.Overlap != nil {
-		rep.OldSize = last.size
+	if rep.Overlap != nil && err == nil {
+		err = w.describeOverlap(r, &s, &inv, n, list, &rep)
 	}
 	return rep, wrapErr("repetition", trigger, err)
 }
@@ -316,7 +316,7 @@ func (t *txn) recordOnce(ack *fs.Ack, inv *fs.Invocation, n *inode, o *outcome) 
 		o.marks |= markAddsUp
 	}
 	if addsUp || w.once {
-		if err := t.recordSources(s, inv); err != nil {
+		if err := t.recordSources(s, inv, o.version); err != nil {
 			return err
 		}
 	}
@@ -326,5 +326,5 @@ func (t *txn) recordOnce(ack *fs.Ack, inv *fs.Invocation, n *inode, o *outcome) 
 	if err := t.recordAtCopy(s, inv, o.marks&marksOfEffect); err != nil {
 		return err
 	}
-	return t.recordParts(w, s, inv, o.marks&marksOfEffect)
+	return t.recordParts(w, s, inv, o)
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
@@ -38,15 +39,16 @@ func (l outcomes) beginningOf(id ledgerID, n *inode, required marks) (last *outc
 	return last
 }
 
-// userOfPart returns the call that has had the bytes of a part, or their beginning, or 0.
-func (l outcomes) userOfPart(id ledgerID, n *inode) fs.InvocationID {
-	for _, o := range l {
+// userOfPart returns the entry of the call that has had the bytes of a part, or their beginning, or
+// nil.
+func (l outcomes) userOfPart(id ledgerID, n *inode) *outcome {
+	for i, o := range l {
 		isOfPart := o.ledger == id.parts() && o.verdict == verdictDone && o.marks&markEmpty == 0
 		if (isOfPart || o.isOfCopy(id)) && o.call != 0 && n.Overwritten <= o.covers {
-			return o.call
+			return &l[i]
 		}
 	}
-	return 0
+	return nil
 }
 
 // oldParts returns those files in the folder of a unit whose bytes a call has had. The results that
@@ -65,9 +67,9 @@ func (w *subscriber) oldParts(r kv.Reader, id ledgerID, parts []part) (old fs.Ov
 			continue
 		}
 
-		call := list.userOfPart(id, n)
-		if call != 0 {
-			if call, err = unlessUndone(r, call); err != nil {
+		var call fs.InvocationID
+		if user := list.userOfPart(id, n); user != nil {
+			if call, err = unlessUndone(r, user.call); err != nil {
 				return nil, false, err
 			}
 		}
@@ -128,6 +130,54 @@ func (w *subscriber) overlap(r kv.Reader, id ledgerID, inv *fs.Invocation, n *in
 }
 
 func overlaps(a fs.Ancestor) bool { return a.Overlaps }
+
+// describeOverlap sets OldSize and OtherVersion of a repetition with an Overlap. The head n has the
+// outcomes in list.
+func (w *subscriber) describeOverlap(r kv.Reader, s *stats, inv *fs.Invocation, n *inode, list outcomes, rep *fs.Repetition) error {
+	if last := list.beginningOf(s.id, n, markAddsUp); last != nil {
+		rep.OldSize = last.size
+	}
+	note := func(o *outcome) {
+		rep.OtherVersion = rep.OtherVersion || (o != nil && o.version != briefVersion(w.version))
+	}
+
+	if len(*rep.Overlap) == 0 && rep.OldSize == 0 {
+		last, err := s.userOfEarlierResult(r, inv)
+		note(last)
+		return err
+	}
+	for _, ino := range *rep.Overlap {
+		if ino == n.Ino && rep.OldSize > 0 {
+			continue
+		}
+		file, err := getInode(r, ino)
+		if err != nil {
+			return dangling(err, ino)
+		}
+		entries, err := getOutcomes(r, ino)
+		if err != nil {
+			return err
+		}
+		note(cmp.Or(entries.userOfPart(s.id, file), entries.beginningOf(s.id, file, 0)))
+	}
+	return nil
+}
+
+// userOfEarlierResult returns the entry of the last call for a result that a converter has made
+// again, or nil. The source has none if it is a new marker of a folder.
+func (s *stats) userOfEarlierResult(r kv.Reader, inv *fs.Invocation) (*outcome, error) {
+	for _, a := range inv.Descent {
+		if last, err := lastSourceEntry(r, s.id, &a); a.Overlaps && last != nil || err != nil {
+			return last, err
+		}
+	}
+
+	last, err := s.sentAt(r, inv.Event.Path)
+	if last == nil {
+		return nil, err
+	}
+	return &last.end, nil
+}
 
 // noteOverlap notes, before the changes of a call, whether that call has read old bytes. findParts
 // must have been called.

@@ -133,9 +133,14 @@ func (t *txn) findParts(ack *fs.Ack, inv *fs.Invocation) error {
 // headName tells the heads apart that share a mate, such as a.jpg and a.png.
 func headName(p string) pathHash { return hashOf(0, baseOf(p)) }
 
+// forPart returns the entry for a part that the call of o has used with the head at a path.
+func (o *outcome) forPart(id ledgerID, part *inode, head string, m marks) outcome {
+	return outcome{ledger: id.parts(), call: o.call, version: o.version, covers: part.DataVersion, link: headName(head), marks: m}
+}
+
 // recordParts marks the parts of a call's unit as used, and the results that the call has left in
-// the unit's folder.
-func (t *txn) recordParts(w *subscriber, s *stats, inv *fs.Invocation, m marks) error {
+// the unit's folder. end is the record of the head.
+func (t *txn) recordParts(w *subscriber, s *stats, inv *fs.Invocation, end *outcome) error {
 	list, isUnit := t.call.parts[inv.ID]
 	if !isUnit {
 		return nil
@@ -156,7 +161,7 @@ func (t *txn) recordParts(w *subscriber, s *stats, inv *fs.Invocation, m marks) 
 	for _, p := range list {
 		n, err := t.inode(p.ino)
 		if err == nil && t.hasUsed(inv, n) {
-			o := outcome{ledger: s.id.parts(), call: inv.ID, covers: n.DataVersion, link: headName(inv.Event.Path), marks: m}
+			o := end.forPart(s.id, n, inv.Event.Path, end.marks&marksOfEffect)
 			if n.Size == 0 {
 				o.marks |= markEmpty
 			}
@@ -193,7 +198,7 @@ func (t *txn) markPairUsed(w *subscriber, s *stats, a *fs.Ancestor) error {
 // recordMovedParts is for a unit that is skipped as handled. Its mates count as used with the
 // present name of the head, since a new head of that name must wait for new mates too. Its parts
 // that are copies get the records of their originals.
-func (q *txQueue) recordMovedParts(w *subscriber, s *stats, head *inode, at string, call fs.InvocationID) error {
+func (q *txQueue) recordMovedParts(w *subscriber, s *stats, head *inode, at string, last *outcome) error {
 	if !w.isUnit(head, at) {
 		return nil
 	}
@@ -208,7 +213,7 @@ func (q *txQueue) recordMovedParts(w *subscriber, s *stats, head *inode, at stri
 			isMoved, err = isUsed(q.v, s.id, p.ino, 0)
 		}
 		if err == nil && isMoved {
-			err = q.putBeside(n, outcome{ledger: s.id.parts(), call: call, covers: n.DataVersion, link: headName(at), marks: markAddsUp})
+			err = q.putBeside(n, last.forPart(s.id, n, at, markAddsUp))
 		}
 		if err != nil {
 			return err

@@ -61,20 +61,28 @@ func withoutSources(line []fs.Ancestor) []fs.Ancestor {
 	return line
 }
 
-// sourceEntry returns the entry that a function has left with the source of an ancestor, or nil.
-func sourceEntry(r kv.Reader, id ledgerID, a *fs.Ancestor) (*outcome, error) {
+// lastSourceEntry returns the entry that a function has left with any content of the source of an
+// ancestor, or nil.
+func lastSourceEntry(r kv.Reader, id ledgerID, a *fs.Ancestor) (*outcome, error) {
 	list, err := getOutcomes(r, a.Source.Ino)
-	at := slices.IndexFunc(list, func(o outcome) bool {
-		return o.ledger == id.sources() && o.link == hashOf(0, a.Trigger) && o.covers == a.Source.Version
-	})
+	at := slices.IndexFunc(list, func(o outcome) bool { return o.ledger == id.sources() && o.link == hashOf(0, a.Trigger) })
 	if err != nil || at < 0 {
 		return nil, err
 	}
+	return &list[at], nil
+}
 
-	if call, err := unlessUndone(r, list[at].call); call == 0 {
+// sourceEntry is lastSourceEntry for the ancestor's own content, and a call that still counts.
+func sourceEntry(r kv.Reader, id ledgerID, a *fs.Ancestor) (*outcome, error) {
+	last, err := lastSourceEntry(r, id, a)
+	if last == nil || last.covers != a.Source.Version {
 		return nil, err
 	}
-	return &list[at], nil
+
+	if call, err := unlessUndone(r, last.call); call == 0 {
+		return nil, err
+	}
+	return last, nil
 }
 
 // unlessUndone returns a call, or 0 if it has been undone. An undo marks only the records of the
@@ -87,8 +95,8 @@ func unlessUndone(r kv.Reader, call fs.InvocationID) (fs.InvocationID, error) {
 	return 0, err
 }
 
-// recordSources is for a call whose effects add up.
-func (t *txn) recordSources(s *stats, inv *fs.Invocation) error {
+// recordSources is for a call whose effects add up. version is the beginning of its function's.
+func (t *txn) recordSources(s *stats, inv *fs.Invocation, version string) error {
 	for _, a := range inv.Descent {
 		n, err := t.queue.fileOf(&fs.Event{Ino: a.Source.Ino})
 		if err != nil {
@@ -102,7 +110,7 @@ func (t *txn) recordSources(s *stats, inv *fs.Invocation) error {
 		if known == nil && err == nil {
 			err = t.queue.putBeside(n, outcome{ // as an open entry, it gives the source no state
 				ledger: s.id.sources(), link: hashOf(0, a.Trigger), verdict: verdictOpen,
-				call: inv.ID, covers: a.Source.Version, madeBy: a.ID,
+				call: inv.ID, version: version, covers: a.Source.Version, madeBy: a.ID,
 			})
 		}
 		if err != nil {

@@ -312,14 +312,22 @@ func beginsWith(whole, beginning *Host, name string) (bool, error) {
 
 // RefuseOverlap returns the *UnsafeError for a call that may add the old bytes of a file again.
 func (h *Host) RefuseOverlap(file string) error {
+	return h.refuseGrown(file, "this call may add the earlier part twice. "+
+		"A retry adds everything, so first take the earlier rows out of that table. For files that grow, give the function "+
+		"a settle time, or let it skip the rows that the table has. If it replaces its earlier rows, or a row that comes "+
+		"twice does no harm, "+h.function.Advise("add //wake:overwrite "+script.QuotePath(h.table().name()), "--overwrite"))
+}
+
+// RefuseOtherVersion is RefuseOverlap for a function that keeps a position, which may be new.
+func (h *Host) RefuseOtherVersion(file string) error {
+	return h.refuseGrown(file, "the function has been changed since that call. If its earlier version already kept track "+
+		"of what it had added, just retry. If not, a retry adds everything, so first take the earlier rows out of the table")
+}
+
+func (h *Host) refuseGrown(file, why string) error {
 	if slices.Contains(h.function.Needs, ".") {
 		file = path.Dir(file)
 	}
-	table := h.table().name()
-	reason := fmt.Sprintf("%q has grown since an earlier call added it to %q, and this call may add the earlier part twice. "+
-		"A retry adds everything, so first take the earlier rows out of that table. For files that grow, give the function "+
-		"a settle time, or let it skip the rows that the table has. If it replaces its earlier rows, or a row that comes "+
-		"twice does no harm, %s",
-		file, table, h.function.Advise("add //wake:overwrite "+script.QuotePath(table), "--overwrite"))
+	reason := fmt.Sprintf("%q has grown since an earlier call added it to %q, and %s", file, h.table().name(), why)
 	return &UnsafeError{reason: h.Redactor().Redact(reason), Overlaps: true}
 }

@@ -19,8 +19,9 @@ type Resize struct {
 	Kept  int64
 	Added []byte
 
-	mtime   int64 // ns
-	version fs.Version
+	mtime    int64 // ns
+	version  fs.Version
+	isHidden bool // its folder lacks the file
 }
 
 // Size returns the new size in bytes.
@@ -66,6 +67,21 @@ func (h *Host) WithSizes(sizes map[fs.Ino]int64) (Resizes, error) {
 	return h.resizeEach(slices.Collect(maps.Keys(sizes)), func(ino fs.Ino, size int64) (Resize, error) {
 		return Resize{Kept: min(size, sizes[ino])}, nil
 	})
+}
+
+// WithoutLargest hides the largest of some files, as far as all has them. A smaller one is more
+// likely to hold settings, without which a run fails.
+func (all Resizes) WithoutLargest(files []fs.Ino) Resizes {
+	var largest fs.Ino
+	for _, ino := range files {
+		if all[ino].Size() > all[largest].Size() {
+			largest = ino
+		}
+	}
+	if largest == 0 {
+		return nil
+	}
+	return Resizes{largest: {isHidden: true}}
 }
 
 // resizeEach passes over a file that is empty, or that the call has changed or has not read.
@@ -135,7 +151,11 @@ func (v *resizedView) resize(a fs.Attr, err error) (fs.Attr, error) {
 
 // Lookup implements fs.Speculation.
 func (v *resizedView) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
-	return v.resize(v.Speculation.Lookup(ctx, dir, name))
+	a, err := v.Speculation.Lookup(ctx, dir, name)
+	if v.files[a.Ino].isHidden {
+		return fs.Attr{}, fs.Errorf("lookup", fs.KindNotFound, name, "no such file or folder")
+	}
+	return v.resize(a, err)
 }
 
 // GetAttr implements fs.Speculation.
@@ -146,8 +166,18 @@ func (v *resizedView) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) 
 // ReadDir implements fs.Speculation.
 func (v *resizedView) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
 	entries, err := v.Speculation.ReadDir(ctx, dir, after, limit)
+	if len(entries) == 0 {
+		return nil, err
+	}
+	last, isFull := entries[len(entries)-1].Name, len(entries) == limit
+	entries = slices.DeleteFunc(entries, func(e fs.Dirent) bool { return v.files[e.Attr.Ino].isHidden })
 	for i := range entries {
 		entries[i].Attr, _ = v.resize(entries[i].Attr, nil)
+	}
+
+	if isFull && len(entries) < limit { // a short page would be the last
+		more, err := v.ReadDir(ctx, dir, last, limit-len(entries))
+		return append(entries, more...), err
 	}
 	return entries, err
 }
