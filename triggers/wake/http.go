@@ -174,7 +174,7 @@ func (c *Context) save(r *Request, body io.Reader) error {
 }
 
 // Secret returns the value of a secret. The script must declare it in a //wake:secret directive,
-// and it must have been set with `wakefs secret set`.
+// and it must have been set with `wakefs secret add`.
 func (c *Context) Secret(name string) (string, error) {
 	return c.ask("secret "+name, func() (string, error) { return c.host.Secret(name) })
 }

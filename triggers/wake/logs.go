@@ -124,13 +124,8 @@ func atClock(day time.Time, clock string) (time.Time, bool) {
 func zone(s string) time.Duration {
 	s = strings.TrimLeft(s, ":.,0123456789")
 	rest := strings.TrimPrefix(s, " ")
-	end := strings.IndexFunc(rest, func(r rune) bool {
-		return !strings.ContainsRune("+-:", r) && !isDigit(r) && (r < 'A' || r > 'Z')
-	})
-	if end >= 0 {
-		rest = rest[:end]
-	}
-	rest = strings.TrimRight(rest, ":")
+	after := strings.TrimLeft(rest, "+-:0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ")
+	rest = strings.TrimRight(strings.TrimSuffix(rest, after), ":")
 	if hours, ok := zones[rest]; ok {
 		return time.Duration(hours) * time.Hour
 	}
@@ -288,24 +283,18 @@ func logLevel(line string) string {
 		}
 		return ""
 	}
-	for rest := line; ; {
-		_, inside, ok := strings.Cut(rest, "[")
-		if !ok {
-			break
-		}
+	for _, inside, ok := strings.Cut(line, "["); ok; _, inside, ok = strings.Cut(inside, "[") {
 		word, _, _ := strings.Cut(inside, "]")
 		if level, ok := levelOf[strings.ToLower(word[strings.LastIndexByte(word, ':')+1:])]; ok {
 			return levelNames[level]
 		}
-		rest = inside
 	}
 	return wordLevel(line)
 }
 
 // namedLevel parses the value of a level field: a name, or a number as used by bunyan and pino.
 func namedLevel(value string) (string, bool) {
-	end := strings.IndexAny(value, "\", }+-")
-	if end >= 0 {
+	if end := strings.IndexAny(value, "\", }+-"); end >= 0 {
 		value = value[:end]
 	}
 	if n, err := strconv.Atoi(value); err == nil && n >= 10 {

@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -26,11 +27,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 `
 
 // How often a batch logs in. fetch lists, copies and looks again, and then looks, renames, reads,
-// deletes and cleans up. deliver looks for earlier attempts, uploads, looks, renames the witness
-// and the files, and cleans up.
+// deletes and cleans up. deliver looks for earlier attempts, uploads, renames, and cleans up.
 const (
 	fetchLogins   = 8
-	deliverLogins = 6
+	deliverLogins = 4
 )
 
 // A conveyor takes files from a share through a function to an SFTP server.
@@ -163,4 +163,58 @@ func TestShareToServer(t *testing.T) {
 func TestShareToServerInACluster(t *testing.T) {
 	nodes, _ := threeNodesWithFiles(t, testkit.Addr(t))
 	newConveyor(t, nodes...).strikeEach(envInt(t, "WAKEFS_EVERY", 3))
+}
+
+// The renames of a batch share the third login at an SFTP server.
+func TestDeliverRenamesWithOneLogin(t *testing.T) {
+	erp := startSFTP(t)
+	n := startNode(t)
+	d := erp.install(n, "deliver", "deliver", "To=import", "Timeout=4s")
+	n.script("mkdir mnt/results")
+	d.once()
+
+	// deliver sends a file, and acts at one packet of that login. The importer takes it at once.
+	deliver := func(packet int, act func()) (packets int) {
+		t.Helper()
+		name, login := fmt.Sprintf(`"Path": $(%d)`, packet), erp.loginCount()+3
+		var taken []string
+		erp.interleave(func() {
+			taken = append(taken, takeAll(t, erp.path("import"))...)
+			if erp.logins == login {
+				packets++
+			}
+		})
+		erp.arm(3, packet, act)
+		n.write("results/"+name, "text")
+		n.eventually("the file is delivered", func() error {
+			n.run("function", "run", "deliver") // as the schedule would
+			_, _, code := n.run("function", "files", "deliver", "--check")
+			if state, err := d.stateOf(name); state != "done" || code != exitOK {
+				return fmt.Errorf("it is %s: %v", state, err)
+			}
+			return nil
+		})
+
+		d.once()
+		erp.interleave(nil)
+		if taken = append(taken, takeAll(t, erp.path("import"))...); !slices.Equal(taken, []string{name + "=text"}) {
+			t.Fatalf("packet %d: the importer has got %q", packet, taken)
+		}
+		return packets
+	}
+
+	packets, every := deliver(0, func() {}), envInt(t, "WAKEFS_EVERY", 6)
+	for packet := 2 + testkit.Rand(t).IntN(every); packet <= packets; packet += every {
+		deliver(packet, func() { erp.set(serverUp) })
+	}
+
+	// With a renamed witness, a crash would make the file that a scanner has taken count as sent.
+	deliver(1, func() {
+		attempt := strings.TrimSpace(erp.shell(`rm files/import/.wakefs-*/*/\"*; cd files/import/.wakefs-*/*; pwd`))
+		erp.arm(0, 0, func() {
+			if marks, _ := filepath.Glob(attempt + "/*.begun"); len(marks) > 0 {
+				t.Errorf("the witness was renamed although a file is missing: %q", marks)
+			}
+		})
+	})
 }

@@ -25,6 +25,8 @@
 //wake:allow write ${State}
 //wake:allow read ${In}
 //wake:allow run rclone
+//wake:allow run sh
+//wake:allow loopback
 //wake:allow tcp ${Server}
 //wake:secret ${Password}
 //wake:budget cpu=6h wall=24h read=8TiB write=8TiB ops=10000000

@@ -61,6 +61,12 @@ func (c *call) publish() error {
 		return nil
 	}
 
+	if len(wanted) == len(batch) && c.at.Marks {
+		if isOver, err := c.publishAtOnce(); isOver || err != nil {
+			return err
+		}
+	}
+
 	before, err := c.survey(namesOf(batch))
 	isForeign := len(wanted) == 0 && c.at.Partner != partnerID()
 	if isForeign && (errors.Is(err, errGone) || errors.Is(err, fs.ErrPermission)) {
@@ -130,6 +136,11 @@ func (c *call) renameIntoPlace(names, wanted []string, isRepeated bool) (wakercl
 		}
 		maps.Copy(failed, unmoved)
 	}
+	return c.explain(failed, isRepeated)
+}
+
+// explain finds out what has become of the files whose renames were not confirmed.
+func (c *call) explain(failed wakerclone.Failures, isRepeated bool) (wakerclone.Failures, error) {
 	if len(failed) == 0 {
 		return nil, nil
 	}

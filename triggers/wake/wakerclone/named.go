@@ -1,6 +1,7 @@
 package wakerclone
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path"
@@ -37,15 +38,8 @@ func (o *output) confirm(failed Failures, done string) {
 // command, and makes 1.60 hang if two more names follow. Nothing has changed by then, so the
 // command is repeated with listings, in which an error costs only its folder.
 func (r *Remote) runOn(folder string, names []string, args ...string) (*output, Failures, error) {
-	failed := Failures{}
-	var valid []string
-	for _, name := range names {
-		failed[name] = r.server.CheckName(name)
-		if failed[name] == nil {
-			failed[name] = ErrPassedOver
-			valid = append(valid, name)
-		}
-	}
+	failed := r.unhandled(names)
+	valid := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return failed[name] != ErrPassedOver })
 	if len(valid) == 0 {
 		return &output{}, failed, nil
 	}
@@ -54,7 +48,7 @@ func (r *Remote) runOn(folder string, names []string, args ...string) (*output, 
 	}
 
 	args = append(args, "--files-from-raw", "-")
-	res, err := r.runWith(valid, timeToAsk(len(valid)), append(slices.Clone(args), "--no-traverse")...)
+	res, err := r.runWith(valid, timeToAsk(len(valid)), "rclone", append(slices.Clone(args), "--no-traverse")...)
 	if err == nil {
 		err = r.blame(folder, res, failed)
 	}
@@ -67,11 +61,20 @@ func (r *Remote) runOn(folder string, names []string, args ...string) (*output, 
 		return res, failed, nil
 	}
 
-	if res, err = r.runWith(valid, 0, args...); err != nil {
+	if res, err = r.runWith(valid, 0, "rclone", args...); err != nil {
 		return nil, nil, err
 	}
 	res.listed = true
 	return res, failed, r.blame(folder, res, failed)
+}
+
+// unhandled gives each valid name ErrPassedOver.
+func (r *Remote) unhandled(names []string) Failures {
+	failed := Failures{}
+	for _, name := range names {
+		failed[name] = cmp.Or(r.server.CheckName(name), ErrPassedOver)
+	}
+	return failed
 }
 
 // timeToAsk is how long rclone may take to ask for some files, or 0 if it cannot hang in that.

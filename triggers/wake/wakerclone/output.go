@@ -62,14 +62,11 @@ func (o *output) writeStdout(p []byte) (int, error) {
 
 func (o *output) writeStderr(p []byte) (int, error) {
 	o.partial = append(o.partial, p...)
-	for {
-		line, rest, ok := bytes.Cut(o.partial, []byte("\n"))
-		if !ok {
-			break
-		}
-		o.addLine(line)
-		o.partial = rest
+	end := bytes.LastIndexByte(o.partial, '\n') + 1
+	for line := range bytes.Lines(o.partial[:end]) {
+		o.addLine(line[:len(line)-1])
 	}
+	o.partial = o.partial[end:]
 
 	switch silence := o.now().Sub(o.advanced); {
 	case o.toBegin > 0 && silence > min(o.toBegin, o.limit):

@@ -10,16 +10,16 @@ import (
 )
 
 // run runs rclone. An error means that it has not run to its end.
-func (r *Remote) run(args ...string) (*output, error) { return r.runWith(nil, 0, args...) }
+func (r *Remote) run(args ...string) (*output, error) { return r.runWith(nil, 0, "rclone", args...) }
 
 // runWith is like run, with names as the input. For toBegin, see output.
-func (r *Remote) runWith(names []string, toBegin time.Duration, args ...string) (*output, error) {
+func (r *Remote) runWith(names []string, toBegin time.Duration, program string, args ...string) (*output, error) {
 	if err := r.prepare(); err != nil {
 		return nil, err
 	}
 
 	res := &output{now: r.c.Now, limit: r.stallLimit(), toBegin: toBegin, advanced: r.c.Now()}
-	cmd := r.c.Command("rclone", append(args, "--stats", "1s")...)
+	cmd := r.c.Command(program, append(args, "--stats", "1s")...)
 	cmd.Env = r.env
 	cmd.Stdin = strings.NewReader(strings.Join(names, "\n"))
 	cmd.Stdout = writerFunc(res.writeStdout)

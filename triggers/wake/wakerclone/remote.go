@@ -120,29 +120,50 @@ func (r *Remote) move(folder string, names []string, to, ifTaken string) (Failur
 	if r.server.Kind == "s3" {
 		done = "Deleted" // which follows the copy
 	}
-	source, target := r.endsOfMove(folder, to)
+	// At the top of SMB, a wrong password would be tried for each file.
+	source, target, shareLogin := endsFromTop(folder, to)
+	hasLogins := r.server.Kind == "sftp" || r.server.Kind == "smb"
+	if !hasLogins || !shareLogin || !r.reached || !r.CanRename(folder, to) {
+		source, target = r.at(folder), secondName+":"+r.asFolder(to)
+	}
 	// Checks beside the renames would take a further connection.
 	return r.runEach(folder, names, done, "move", ifTaken, "--check-first", "--server-side-across-configs", source, target)
 }
 
-// endsOfMove returns rclone's names for the two folders of a move. rclone logs in for each folder
-// that it is given. But its backend combine reaches both from the top, with one login. That needs
-// a login that has worked, since at the top of SMB a wrong password would be tried for each file.
-func (r *Remote) endsOfMove(folder, to string) (source, target string) {
-	from, into := strings.Trim(folder, "/"), strings.Trim(to, "/")
-	hasLogins := r.server.Kind == "sftp" || r.server.Kind == "smb"
-	haveSameTop := path.IsAbs(folder) == path.IsAbs(to) && fs.ValidPath(from) && fs.ValidPath(into)
-	if !hasLogins || !r.reached || !haveSameTop || !r.CanRename(folder, to) {
-		return r.at(folder), secondName + ":" + r.asFolder(to)
+// MoveBy is Move by a script for sh, which can take further steps with the same login at an SFTP
+// server. The script gets the names as its input, and rclone's names for the two folders before
+// args. It must print a line before it moves a file. If failed is nil, use the other methods.
+func (r *Remote) MoveBy(script, folder string, names []string, to string, args ...string) (failed Failures, err error) {
+	source, target, shareLogin := endsFromTop(folder, to)
+	if r.server.Kind != "sftp" || !shareLogin {
+		return nil, nil
 	}
 
-	top := remoteName + ":"
+	res, err := r.runWith(names, timeToAsk(len(names)+1), "sh", append([]string{"-c", script, "sh", source, target}, args...)...)
+	if err == nil && len(res.out) > 0 {
+		failed = r.unhandled(names)
+		err = r.blame(folder, res, failed)
+		res.confirm(failed, "Moved")
+	} else if err == nil {
+		err = r.failure(folder, res)
+	}
+	if e, ok := errors.AsType[*serverError](err); err == errNotBegun || (ok && failed == nil && !e.concernsAll()) {
+		return nil, nil // the other methods can tell which file is the cause
+	}
+	return failed, err
+}
+
+// endsFromTop returns rclone's names for the two folders of a move. rclone logs in for each folder
+// that it is given. But its backend combine may reach both from the top, with one login.
+func endsFromTop(folder, to string) (source, target string, ok bool) {
+	from, into, top := strings.Trim(folder, "/"), strings.Trim(to, "/"), remoteName+":"
 	if path.IsAbs(folder) {
 		top += "/"
 	}
 	// Each end has its own backend with its own name, so that neither folder lies in the other.
 	const end = ":combine,upstreams='%s=%s':%[1]s/%[3]s"
-	return fmt.Sprintf(end, "from", top, from), fmt.Sprintf(end, "into", top, into)
+	ok = path.IsAbs(folder) == path.IsAbs(to) && fs.ValidPath(from) && fs.ValidPath(into)
+	return fmt.Sprintf(end, "from", top, from), fmt.Sprintf(end, "into", top, into), ok
 }
 
 // Delete removes files.
