@@ -152,16 +152,11 @@ func TestFunctionsDocConsole(t *testing.T) {
 	saveFiles(t, n.dir, docTexts(t))
 
 	shell := n.shell()
-	_, noGetfattr := exec.LookPath("getfattr") // make test does not install it, but the gate does
 	for _, b := range docBlocks(t) {
 		if b.lang != "console" || b.note == noteByHand {
 			continue
 		}
 		for _, c := range consoleCommands(b) {
-			if noGetfattr != nil && strings.HasPrefix(c.typed, "getfattr ") {
-				t.Logf("needs getfattr, and leaves out: %s", c.typed)
-				continue
-			}
 			typeIn(t, shell, c)
 		}
 	}
