@@ -46,7 +46,7 @@ func TestPermissionsGuide(t *testing.T) {
 		{"bob cat mnt/office/reports/may.txt", "/grant/office/reports", "with=bob&may=view"},
 		{"bob cat mnt/office/note.txt", "/permissions/office", "bits=400&bits=200&bits=100"},
 		{"bob cat mnt/.past/monday/", "/revoke/office/reports", "with=bob&confirmed=yes"},
-		{"ada rm mnt/office/lunch.txt", "/grant/office/lunch.txt", "with=bob&may=view"},
+		{"ada rm mnt/office/note.txt", "/grant/office/note.txt", "with=bob&may=view"},
 		{"ada cat mnt/office/reports/may.txt", "/restore/.past/deleted/office/reports/may.txt", "confirmed=yes"},
 	}
 
