@@ -15,7 +15,7 @@ const sharingSection = "Share a function"
 // sharingTutorial returns the files and the commands of the tutorial about sharing.
 func sharingTutorial(t *testing.T) (files map[string]string, commands []consoleCommand) {
 	files = make(map[string]string)
-	for _, b := range blocksOf(t, repoRoot+"/docs/reference/PUBLISHING.md") {
+	for _, b := range blocksOf(t, "testdata/sharing.md") {
 		switch {
 		case b.section != sharingSection || b.note == noteByHand:
 		case b.lang == "console":
