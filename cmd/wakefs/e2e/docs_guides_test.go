@@ -13,11 +13,6 @@ import (
 // These tests check that each kind of sentence is on its page; see "Words and documents" in
 // docs/CONTRIBUTING.md.
 
-// mayNameReleases are the pages in docs that are no guides, and need to name a release.
-var mayNameReleases = []string{
-	"UPGRADING.md", "DESIGN.md", "PERFORMANCE.md", "CONTRIBUTING.md", "TROUBLESHOOTING.md", "COMMANDS.md",
-}
-
 // dottedNumber matches all of a version or an address, so that 10.0.4.0 is not taken for 0.4.0.
 var dottedNumber = regexp.MustCompile(`\d+(?:\.\d+)+`)
 
@@ -33,7 +28,7 @@ func TestGuidesNameNoRelease(t *testing.T) {
 	}
 
 	for path, text := range pages {
-		if !strings.HasPrefix(path, repoRoot+"/docs/") || slices.Contains(mayNameReleases, filepath.Base(path)) {
+		if !strings.HasPrefix(path, repoRoot+"/docs/") || filepath.Base(path) == "UPGRADING.md" {
 			continue
 		}
 		for i, line := range strings.Split(text, "\n") {

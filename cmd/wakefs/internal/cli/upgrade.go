@@ -20,7 +20,7 @@ func newUpgrade() *cobra.Command {
 newest format. Otherwise the exit code is 7.
 
 The first upgraded node that leads raises an earlier format by itself, before it serves. While a
-node of release 0.10.0 leads, this command has that node raise the format.`,
+node of the previous release leads, this command has that node raise the format.`,
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			format, err := call(cmd.Context(), admin.UpgradeFormat, admin.UpgradeRequest{})
