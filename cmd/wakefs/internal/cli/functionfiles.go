@@ -29,8 +29,8 @@ has. It includes the files that have been moved since their calls, as by --done 
   waiting   its call is still to come, or under way
   rejected  the function has refused the file
   failed    all attempts have failed, and the event is a dead letter
-  missing   no call has handled the file, or a part of its unit, and none is queued
-  skipped   it was dismissed, dropped, undone or moved away, or the function has written it
+  missing   the file, or a part of its unit, has had no call or an undone one, and none is queued
+  skipped   it was dismissed, dropped or moved away, or the function has written it
   unknown   the file is older than the function, or than its records
 
 Rejected, failed and missing files need a person. So does a function of which "status --check" or
