@@ -376,8 +376,7 @@ func newDiskClass() *cobra.Command {
 		Long: `Say whether a disk is fast, and gets new data, or bulk, and gets old data. DISK is its ID in
 "wakefs disk list", or its folder on this node.
 
-wakefs takes a disk for fast if the kernel says that it does not rotate. Use this command where the
-kernel is wrong, as it often is about virtual disks and RAID controllers. The class is remembered.`,
+The class is remembered, and overrides what the kernel says.`,
 		Example: "  wakefs disk class /ssd1 fast\n  wakefs disk class 7 bulk",
 		Args:    args(cobra.ExactArgs(2)),
 		RunE: func(cmd *cobra.Command, a []string) error {

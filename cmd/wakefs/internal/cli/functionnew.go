@@ -46,28 +46,13 @@ Type it where it works in your terminal, with these in place of the paths:
   {dir}   its folder                   {stem}  its name without the ending of --match
   {out}   the folder for its results: --out, or the same subfolder of it that the file has in --in
 
-They begin as you spell --in and --out, which may lead through the mount point or a link.
-No shell reads the command. The folder gets copies of the scripts and settings that it names, and of
-the files that those mention. A venv, a conda environment and node_modules are used where they lie.
-To change the command, run this again. "function test" and "function install" notice other edits.
-The command runs in a sandbox; for one that needs the whole machine, see "wakefs watch --exec".
+No shell reads the command. It runs in a sandbox, with copies of the scripts and settings that it
+names. To change the command, run this again. The manual's PROGRAMS.md has the details.
 
-This refuses a script that is known to need a variable, the network or a path that a call would not
-have. It names the flag that supplies each, and the flag that says it is not needed.
-
-A call fails if it reads a file of this folder or of your home folder that was not copied.
-Then add --with NAME to copy that, or --without NAME to begin without it. What the command writes
-beside its script and into its home folder is there at its next call.
-
-With --image the command runs in a container instead, as with "docker run --rm --network none", and
-gets nothing of this terminal. The container has --in and --out at their paths in wakefs, and each
---volume. Its changes to those are the call's results, and all other changes are discarded.
+With --image the command runs in a container instead, as with "docker run --rm --network none".
 
 With --every the command runs once at each time, or for each file if it has a placeholder for one.
 A single run gets the time for which it was due in {due} and WAKEFS_DUE, as 2026-01-30T23:00:00Z.
-
-With --needs the function waits for further files in the folder of the one that has arrived. {name}
-is that file's name, {stem} is the name without its ending, and . is the whole folder.
 
 If --match ends in a slash, the command runs once for each such folder, when nothing in it has
 changed for the time of --settle. {file} and {dir} are then that folder.`,
@@ -77,11 +62,6 @@ changed for the time of --settle. {file} and {dir} are then that folder.`,
   wakefs function new convert --in /scans --out /text --match '*.pdf' -- \
       pdftotext {file} {out}/{stem}.txt
   wakefs function test convert --file letter.pdf
-
-  wakefs function new align --match '*_R1.fq' --needs '{stem}_R2.fq' -- \
-      ./align.sh {file} {dir}/{stem}_R2.fq {out}/{stem}.bam
-
-  wakefs function new pack --match '*.d/' --settle 10m -- tar -C {dir} -cf {out}/{stem}.tar .
 
   wakefs function new pdf --image mnt/images/pandoc.tar --in /notes --out /pdf \
       --volume {dir}:/data -- {name} -o {out}/{stem}.pdf

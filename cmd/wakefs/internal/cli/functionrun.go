@@ -36,10 +36,6 @@ With --state, it runs only the files that "function files" lists in those states
 moved back to where it was sent. --missing is --state missing, and never runs a file that may have
 been handled.
 
-With --now, one file becomes the function's next, whatever else waits.
-
---over takes only files that one of the function's rules matches, unless you add --outside-rules.
-
 Files that are hidden from the function's owner are skipped. So are those that a rule excludes with
 "!", unless you name the exact file with --outside-rules or --now.
 
@@ -47,9 +43,7 @@ Without --over, a scheduled function runs once, as if it were due now, or at the
 		Example: `  wakefs function run tidy
   wakefs function run report --due '2026-01-30 23:00'
   wakefs function run thumbnail --over '/photos/**' --dry-run --effects
-  wakefs function run thumbnail --over '/photos/**' --since 24h
   wakefs function run thumbnail --over '/photos/**' --since 1f0c36d2
-  wakefs function run thumbnail --missing
   wakefs function run thumbnail --state rejected,failed --version 1f0c36d2
   wakefs function run thumbnail --now /photos/2019/wedding.jpg`,
 		Args: args(func(cmd *cobra.Command, a []string) error {

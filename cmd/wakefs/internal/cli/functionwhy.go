@@ -30,9 +30,8 @@ func newTriggerWhy() *cobra.Command {
 		Long: `Show what each function did with a file, or why it did nothing. FILE is a path in the file
 system, as in a rule, or a path in a mount.
 
-The states are those of "function files". FILE may be the path to which a file was sent, even if
-the file has been moved or deleted since. It may also be any part of a unit, such as a mate. For
-events other than arrivals, this shows the last attempt in the function's log.
+The states are those of "function files". For events other than arrivals, this shows the last
+attempt in the function's log. FILE may be the path to which a file was sent before it was moved.
 
 Below each call are its results, and what other functions made of those, through all stages. Files
 that are done are counted, as far as history has their calls.`,

@@ -21,8 +21,6 @@ func newKeep() *cobra.Command {
 "wakefs mount" as --keeper, and run both as the same user. A restart, an upgrade or a crash of
 that process is then a pause: open files, locks and buffered writes are kept.
 
-Each mount needs a keeper of its own. Stopping the keeper ends a mount that is paused.
-
 A server that is stopped gives unsynced writes 15 seconds, or a minute on a single node. A keeper
 that runs the server waits up to 15 seconds for it if it is stopped during a pause.
 

@@ -30,20 +30,13 @@ and leaves out temporary names and files whose writer broke off. That is the def
 
 With --name the watch is durable: events are retained for the next watch of that name until they
 have been printed or their command has succeeded. Each run sets its globs and --on anew, so repeat
-them. One watch of a name gets the events; a second stands by until the first and its command have
-ended, even with --once. If the first one's machine is gone, "release" lets the second take over.
+them. The manual's reference/WATCHES.md describes outages, and two watches of one name.
 
 --exec runs a command with sh for each event in turn, with WAKEFS_EVENT, WAKEFS_PATH (in the file
 system), WAKEFS_FILE (below the node's mount), WAKEFS_OLD_PATH and WAKEFS_SIZE. If it fails, watch
 exits with code 1, and a durable watch resumes at that event. With --attempts N the command is
 tried up to N times, and then watch continues with the next event. A durable watch keeps the failed
 one as a dead letter: see "dead", "retry" and "drop".
-
-A durable watch waits for the background processes of a command, except those started with setsid.
-If the command fails or the watch is stopped, they get SIGTERM, and SIGKILL ten seconds later.
-
-A durable watch waits out an outage of its node or mount; with --once it exits with code 3 instead.
-A command that fails during an outage uses no attempt.
 
 A read-only token, or one for a folder, allows no watch. Any other machine can read and remove every
 durable watch.
