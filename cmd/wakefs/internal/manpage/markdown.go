@@ -2,41 +2,62 @@ package manpage
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 // Markdown returns the help texts of all commands as one page of the manual.
 func Markdown(root *cobra.Command) string {
 	var page markdown
 	page.WriteString("# Commands\n\n<!-- Generated from the help texts; see CONTRIBUTING.md. -->\n\n")
-	page.WriteString("`wakefs COMMAND --help` and `man wakefs` have the same text.\n\n| command | |\n|---|---|\n")
+	page.WriteString("`wakefs COMMAND --help` and `man wakefs` have the same text. A command with `[--json]` can\n")
+	page.WriteString("print JSON. A subcommand's other flags in brackets are described at the command above it.\n\n")
+	page.WriteString("| command | |\n|---|---|\n")
 	for _, c := range listed(root) {
 		fmt.Fprintf(&page, "| [%s](#wakefs-%[1]s) | %s |\n", c.Name(), c.Short)
 	}
 
 	page.WriteString("\n")
 	page.text(root.Long)
-	page.flags(root.PersistentFlags())
+	page.flags(flagsOf(root.PersistentFlags()))
 	for _, c := range listed(root) {
-		page.command(c, "##")
+		page.command(c, "##", nil)
 	}
 	return strings.TrimSuffix(page.String(), "\n")
 }
 
 type markdown struct{ strings.Builder }
 
-func (m *markdown) command(c *cobra.Command, heading string) {
-	fmt.Fprintf(m, "%s %s\n\n    %s\n\n", heading, c.CommandPath(), usage(c))
+// plainJSON is the flag that most commands have, and that the top of the page describes.
+var plainJSON = flag{names: "--json", usage: "print JSON"}
+
+// command prints a command and its subcommands. above are the flags that the command's parent has
+// described. Such a flag is only named in the line of usage, and so is plainJSON.
+func (m *markdown) command(c *cobra.Command, heading string, above []flag) {
+	line := usage(c)
+	var own []flag
+	for _, f := range flagsOf(c.NonInheritedFlags()) {
+		if f == plainJSON || slices.Contains(above, f) {
+			line += " [" + strings.TrimSpace(f.names+" "+f.kind) + "]"
+		} else {
+			own = append(own, f)
+		}
+	}
+
+	fmt.Fprintf(m, "%s %s\n\n", heading, c.CommandPath())
+	if line != c.CommandPath() {
+		fmt.Fprintf(m, "    %s\n\n", line)
+	}
 	m.text(description(c))
 	if c.Example != "" {
 		m.text(c.Example)
 	}
-	m.flags(c.NonInheritedFlags())
+	m.flags(own)
+
 	for _, sub := range listed(c) {
-		m.command(sub, "###")
+		m.command(sub, "###", own)
 	}
 }
 
@@ -51,8 +72,7 @@ func (m *markdown) text(s string) {
 	}
 }
 
-func (m *markdown) flags(set *pflag.FlagSet) {
-	list := flagsOf(set)
+func (m *markdown) flags(list []flag) {
 	if len(list) == 0 {
 		return
 	}
