@@ -104,17 +104,18 @@ var allowed = map[string]string{
 	"meta/testcluster":         "fs fs/client fs/testkit chunks meta",
 
 	"mount":                      "fs fs/acl fs/client fs/kept mount/device mount/keeper mount/internal/kcache mount/internal/smbd",
-	"mount/account":              "fs mount/internal/sealed mount/s3/accesskey",
+	"mount/account":              "fs mount/hold mount/internal/sealed mount/s3/accesskey",
 	"mount/device":               "fs fs/kept mount/keeper",
 	"mount/frontend":             "fs fs/client fs/sysmem mount",
+	"mount/hold":                 "fs mount/internal/sealed",
 	"mount/httpd":                "",
 	"mount/internal/kcache":      "fs fs/kept",
 	"mount/internal/sealed":      "fs",
 	"mount/internal/smbd":        "fs",
 	"mount/keeper":               "fs",
 	"mount/posixtest":            "fs/testkit",
-	"mount/s3":                   "fs fs/client mount/httpd mount/s3/...",
-	"mount/s3/accesskey":         "fs mount/internal/sealed",
+	"mount/s3":                   "fs fs/client mount/hold mount/httpd mount/s3/...",
+	"mount/s3/accesskey":         "fs mount/hold mount/internal/sealed",
 	"mount/s3/bucket":            "fs mount/s3/internal/sign",
 	"mount/s3/internal/checksum": "fs ./fault",
 	"mount/s3/internal/fault":    "fs fs/client",
@@ -216,7 +217,7 @@ var allowed = map[string]string{
 		triggers/worker ./holder ./manpage ./mountpoint ./node ./source ./transfer ./trial ./wrap`,
 	"cmd/wakefs/internal/console": `
 		fs fs/acl fs/bytesize fs/client fs/disk fs/funcapi fs/funcapi/wait fs/node/admin fs/trust fs/wire mount/account
-		mount/httpd mount/s3 mount/s3/accesskey triggers/deploy triggers/examples triggers/install
+		mount/hold mount/httpd mount/s3 mount/s3/accesskey triggers/deploy triggers/examples triggers/install
 		triggers/layout triggers/run/usage triggers/script triggers/wake cmd/wakefs/internal/console/...`,
 	"cmd/wakefs/internal/console/internal/anchor":     "fs",
 	"cmd/wakefs/internal/console/internal/filename":   "",
@@ -226,7 +227,7 @@ var allowed = map[string]string{
 	"cmd/wakefs/internal/console/internal/publiclink": "fs fs/client mount/account ./anchor",
 	"cmd/wakefs/internal/console/internal/sessions":   "fs fs/disk",
 	"cmd/wakefs/internal/console/internal/trend":      "fs fs/disk fs/node/admin",
-	"cmd/wakefs/internal/console/internal/uploadlink": "fs fs/client fs/node/admin mount/account ./anchor ./userfs",
+	"cmd/wakefs/internal/console/internal/uploadlink": "fs fs/client fs/node/admin mount/account mount/hold ./anchor ./userfs",
 	"cmd/wakefs/internal/console/internal/userfs":     "fs fs/acl fs/client fs/glob triggers/script",
 	"cmd/wakefs/internal/console/internal/wording":    "fs",
 	"cmd/wakefs/internal/console/internal/zipstream":  "",
@@ -236,14 +237,14 @@ var allowed = map[string]string{
 
 	"cmd/wakefs/internal/node": `
 		chunks fs fs/accept fs/client fs/disk fs/funcapi fs/glob fs/lifecycle fs/node/admin fs/nodefile fs/stall
-		fs/sysmem fs/trust fs/wire meta mount mount/account mount/frontend mount/httpd mount/s3
+		fs/sysmem fs/trust fs/wire meta mount mount/account mount/frontend mount/hold mount/httpd mount/s3
 		mount/s3/accesskey triggers/calllog triggers/deploy triggers/deploy/registry triggers/dispatch
 		triggers/examples triggers/run triggers/run/imagekeeper triggers/run/usage triggers/script triggers/wake
 		triggers/run/egress triggers/worker ./console cmd/wakefs/internal/node/...`,
 	"cmd/wakefs/internal/node/internal/activity": "fs fs/funcapi fs/glob fs/node/admin",
 	"cmd/wakefs/internal/node/internal/api": `
 		chunks/conscience chunks/protection fs fs/acl fs/client fs/disk fs/funcapi fs/funcapi/wait fs/node/admin
-		fs/stall fs/trust fs/wire meta mount/account mount/s3 mount/s3/accesskey triggers/calllog
+		fs/stall fs/trust fs/wire meta mount/account mount/hold mount/s3 mount/s3/accesskey triggers/calllog
 		triggers/deploy triggers/deploy/registry triggers/dispatch triggers/dispatch/passes triggers/install
 		triggers/run triggers/script triggers/wake triggers/watch ./activity ./datadir ./diagnosis ./disks
 		triggers/run/egress ./functions ./grants ./health ./metarouter ./offsite ./peers ./scrub`,

@@ -219,7 +219,7 @@ func JoinNode(ctx context.Context, dir disk.FS, addr, token, name string, clear 
 	if err != nil {
 		return "", err
 	}
-	resp, err := t.redeem(ctx, addr, Request{Name: name, History: true, Format: knownFormat})
+	resp, err := t.redeem(ctx, addr, Request{Name: name, History: true, Format: knownFormat, Holds: true})
 	if err == nil {
 		err = clear()
 	}

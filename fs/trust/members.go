@@ -74,6 +74,9 @@ type memberCache struct {
 
 	accounts     atomic.Pointer[map[uint32]Account]                // by user ID; see users.go
 	readAccounts func(context.Context) (map[uint32]Account, error) // may be nil; guarded by refreshMu
+
+	holds     atomic.Pointer[Holds]                             // see held.go
+	readHolds func(context.Context, []fs.Member) (Holds, error) // may be nil; guarded by refreshMu
 }
 
 // Lookups of unknown members are rate-limited and time out, so that an unauthorized peer cannot
@@ -100,6 +103,9 @@ func (r *memberCache) refreshLocked(ctx context.Context) error {
 		return err
 	}
 	if err := r.refreshAccountsLocked(ctx, list); err != nil {
+		return err
+	}
+	if err := r.refreshHoldsLocked(ctx, list); err != nil {
 		return err
 	}
 	byID := make(map[string]fs.Member, len(list))
@@ -403,6 +409,8 @@ type Request struct {
 	Format int `json:"format,omitempty"`
 	// Folders is set by every mount since release 0.6.0.
 	Folders bool `json:"folders,omitempty"`
+	// Holds is set by every node that refuses held credentials. Release 0.10.0 does not.
+	Holds bool `json:"holds,omitempty"`
 	// AskRemoved only asks whether the node Member was removed. It needs no secret.
 	AskRemoved bool `json:"ask_removed,omitempty"`
 }
@@ -457,6 +465,11 @@ func (a *Authority) admit(ctx context.Context, q Request) (Answer, error) {
 		return refuse("this token is for a mount, not for a node (which needs --role node)")
 	case m.Role == fs.NodeMember && len(q.Key) > 0:
 		return refuse("this token is for a node, not for a mount")
+	case a.list.lastHolds().Members[m.ID]:
+		return Answer{}, fs.Errorf("token", fs.KindPermission, "",
+			"this token is held since the file system was restored or recovered; an administrator can run `wakefs resume`")
+	case m.Role == fs.NodeMember && !q.Holds && a.list.lastHolds().Any:
+		return Answer{}, errIgnoresHolds
 	case a.list.rightsOf(&m).Suspended:
 		return Answer{}, fs.Errorf("token", fs.KindPermission, "",
 			"this token's user is suspended; an administrator can run `wakefs user resume`")
@@ -523,6 +536,8 @@ func (a *Authority) role(id string, of generation) wire.Role {
 		return wire.Unsure
 	case !ok || confined != (m.Folder != 0):
 		return wire.Revoked
+	case a.list.lastHolds().Members[id]:
+		return wire.Held
 	case rights.Suspended:
 		return wire.Suspended
 	case confined && rights.ReadOnly:

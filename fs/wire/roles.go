@@ -24,6 +24,7 @@ const (
 	ReadOnlyFolderMount // a FolderMount that may not change files
 
 	Suspended // the user of its token is suspended: nothing for now
+	Held      // its token is held since a restore or recovery: nothing for now
 )
 
 // admitted reports whether the peer is known to be a member.
@@ -174,6 +175,9 @@ func (role Role) refuse(op string) error {
 	case Suspended:
 		return fs.Errorf(op, fs.KindPermission, "",
 			"this machine has no access while its token's user is suspended; an administrator can run `wakefs user resume`")
+	case Held:
+		return fs.Errorf(op, fs.KindPermission, "", "this machine's access is held since the file system was "+
+			"restored or recovered; an administrator can run `wakefs resume`")
 	case FolderMount:
 		return fs.Errorf(op, fs.KindPermission, "", "this machine's token is for one folder, and does not allow that")
 	case ReadOnlyMount, ReadOnlyFolderMount:

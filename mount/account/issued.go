@@ -31,12 +31,6 @@ func (i issuers) madeBy(u *User, id string) bool {
 	return known && uid == u.UID
 }
 
-// inClear is the sealed.Sealer of issuedNote.
-type inClear struct{}
-
-func (inClear) Seal(_ string, b []byte) ([]byte, error)   { return b, nil }
-func (inClear) Unseal(_ string, b []byte) ([]byte, error) { return b, nil }
-
 // editIssuers adds a change of the note to the Tx.
 func (e *edit) editIssuers(f func(issuers) error) error {
 	return e.s.issued.Stage(e.ctx, e.tx, func(i *issuers) error {

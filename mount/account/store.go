@@ -31,7 +31,7 @@ func NewStore(m fs.Meta, sealer accesskey.Sealer, keys *accesskey.Ring) *Store {
 		meta: m, keys: keys,
 		directory: sealed.New[Directory](m, sealer, "users"),
 		removed:   sealed.New[[]uint32](m, sealer, removedNote),
-		issued:    sealed.New[issuers](m, inClear{}, issuedNote),
+		issued:    sealed.New[issuers](m, sealed.InClear{}, issuedNote),
 	}
 	keys.Follow(s.presentRights)
 	return s

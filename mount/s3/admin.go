@@ -31,6 +31,11 @@ func SetPublic(ctx context.Context, m fs.Meta, bucket string, p Public) error {
 	return objects.SetPublic(ctx, m, bucket, string(p))
 }
 
+// EachPublicBucket calls fn for each bucket in which unsigned requests may do something.
+func EachPublicBucket(ctx context.Context, m fs.Meta, fn func(name string, folder fs.Ino)) error {
+	return objects.EachPublic(ctx, m, fn)
+}
+
 // CheckBucket returns an error if a name cannot be that of a bucket.
 func CheckBucket(name string) error {
 	if !objects.ValidBucket(name) {

@@ -1,12 +1,14 @@
 package s3
 
 import (
+	"errors"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/mount/hold"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 	"github.com/wakefs/wakefs/mount/s3/internal/fault"
 	"github.com/wakefs/wakefs/mount/s3/internal/objects"
@@ -47,7 +49,7 @@ func (c *call) admit(need access) error {
 	}
 	key, err := c.o.Keys.Lookup(c.ctx, c.claim.KeyID)
 	if err != nil {
-		return err
+		return explainHold(err)
 	}
 	if key == nil {
 		return fault.InvalidAccessKey.New(
@@ -66,6 +68,14 @@ func (c *call) admit(need access) error {
 	return c.checkGrant(c.Bucket)
 }
 
+// explainHold gives a client the text of hold.ErrHeld. It keeps any other error.
+func explainHold(err error) error {
+	if errors.Is(err, hold.ErrHeld) {
+		return fault.AccessDenied.New("%v", err)
+	}
+	return err
+}
+
 func (c *call) checkGrant(bucket string) error {
 	if !c.key.Grants(bucket) {
 		return fault.AccessDenied.New("the access key is not valid for the bucket %q", bucket)
@@ -76,25 +86,28 @@ func (c *call) checkGrant(bucket string) error {
 func (c *call) admitPublic(need access) error {
 	c.cred = nobody
 	if need == publicRead || need == publicList {
-		public, owner, err := c.publicAccess()
+		public, folder, err := c.publicAccess()
 		if err != nil {
 			return err
 		}
 		if public == PublicList || public == PublicRead && need == publicRead {
-			c.Request.Public, c.UID = true, owner
+			if err := c.o.Keys.Holds().Check(c.ctx, hold.Bucket(folder.Ino)); err != nil {
+				return explainHold(err)
+			}
+			c.Request.Public, c.UID = true, folder.UID
 			return nil
 		}
 	}
 	return fault.AccessDenied.New("the request is not signed")
 }
 
-// publicAccess returns what unsigned requests may do in the request's bucket, and its owner.
-func (c *call) publicAccess() (Public, uint32, error) {
+// publicAccess returns what unsigned requests may do in the request's bucket, and its folder.
+func (c *call) publicAccess() (Public, fs.Attr, error) {
 	b, err := c.bucketSettings()
 	if c.Bucket == accesskey.ScriptBucket {
-		return Private, 0, err
+		return Private, fs.Attr{}, err
 	}
-	return Public(b.Public()), b.Attr.UID, err
+	return Public(b.Public()), b.Attr, err
 }
 
 // bucketSettings returns the request's bucket with all attributes, whoever asks. A bucket that does

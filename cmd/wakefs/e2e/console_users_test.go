@@ -45,8 +45,8 @@ type balanced struct {
 	cookie string
 }
 
-// want sends a form, or without one a GET, and checks the response.
-func (b *balanced) want(n *testNode, path, form string, status int, text string) {
+// want sends a form, or without one a GET, and checks and returns the response.
+func (b *balanced) want(n *testNode, path, form string, status int, text string) string {
 	b.t.Helper()
 	req, err := http.NewRequest("GET", "http://"+n.flag("--web")+path, strings.NewReader(form))
 	if err != nil {
@@ -71,6 +71,7 @@ func (b *balanced) want(n *testNode, path, form string, status int, text string)
 	if cookies := res.Cookies(); len(cookies) > 0 {
 		b.cookie = cookies[0].Name + "=" + cookies[0].Value
 	}
+	return string(page)
 }
 
 // TestUsersInACluster starts three nodes with the same first administrator and keys, and follows

@@ -1,11 +1,20 @@
 package e2e
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"net/http"
+	"net/url"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/mount/s3/s3test"
 )
 
 // rewinds are the ways back to older metadata. Each saves the present state, and returns a function
@@ -38,36 +47,189 @@ var rewinds = map[string]func(*testNode) func(){
 	},
 }
 
-func TestRestoreHoldsUploadLinks(t *testing.T) {
+// A guest has one credential of each kind, and a client for each.
+type guest struct {
+	n       *testNode
+	name    string
+	s3      *s3test.Client
+	upload  string // the URL of an upload link
+	public  string // the path of a public link that the user has made
+	browser *balanced
+	machine *testNode
+	token   string // the ID of the machine's token
+	uploads int
+}
+
+func (n *testNode) addGuest(name string) *guest {
+	n.t.Helper()
+	g := &guest{n: n, name: name, browser: &balanced{t: n.t}}
+	n.write(name+"/a", "text")
+	n.ok("s3", "public", name)
+	g.s3 = n.s3Client(name, "--bucket", name)
+	g.upload = n.addLink("/" + name)
+
+	escaped := url.QueryEscape(password)
+	_, query, _ := strings.Cut(n.ok("user", "add", name), "/invitation?")
+	g.browser.want(n, "/invitation", strings.TrimSpace(query)+"&password="+escaped+"&again="+escaped, http.StatusSeeOther, "")
+	page := g.browser.want(n, "/share/"+name+"/a", "for=24h", http.StatusOK, "/public/a?link=")
+	g.public = regexp.MustCompile(`/public/a\?link=[\w.~-]+`).FindString(page)
+
+	var token string
+	token, g.token = n.addToken("--all-files")
+	g.machine = n.mountAt(n.listen(), "--token", token, "--state", n.t.TempDir())
+	return g
+}
+
+// try uses each credential but the machine's. All must work if refusal is empty.
+func (g *guest) try(refusal string) {
+	t := g.n.t
+	t.Helper()
+	want := func(what string, status int, body string) {
+		t.Helper()
+		if (status == http.StatusForbidden) != (refusal != "") || !strings.Contains(body, cmp.Or(refusal, "text")) {
+			t.Errorf("%s of %s gets %d, %s; the refusal should be %q", what, g.name, status, body, refusal)
+		}
+	}
+	res, err := g.s3.Do(t.Context(), "GET", g.name+"/a", nil)
+	succeed(t, err)
+	want("the key", res.Status, string(res.Body))
+	status, body := download(t, "http://"+g.n.flag("--s3")+"/"+g.name+"/a")
+	want("the public bucket", status, body)
+	status, body = download(t, "http://"+g.n.flag("--web")+g.public)
+	want("the public link", status, body)
+
+	g.uploads++
+	uploaded := startUpload(t, fmt.Sprint(g.upload, "/", g.uploads)).send("text").end()
+	login := "key=" + g.name + "&secret=" + url.QueryEscape(password)
+	if refusal == "" {
+		wantStatus(t, uploaded, http.StatusCreated)
+		g.browser.want(g.n, "/login", login, http.StatusSeeOther, "")
+		g.browser.want(g.n, "/download/"+g.name+"/a", "", http.StatusOK, "text")
+		return
+	}
+	wantStatus(t, uploaded, http.StatusForbidden)
+	want("the upload link", http.StatusForbidden, uploaded)
+	g.browser.want(g.n, "/login", login, http.StatusForbidden, refusal)
+}
+
+func (g *guest) mountIsRefused(refusal string) {
+	g.n.t.Helper()
+	g.n.says(exitFailed, append([]string{"mount", g.n.listen(), g.machine.mnt}, g.machine.flags...), refusal)
+}
+
+func (g *guest) remove() {
+	g.n.t.Helper()
+	g.n.ok("s3", "public", g.name, "--off")
+	g.n.ok("s3", "key", "remove", g.name)
+	g.n.ok("link", "remove", g.upload)
+	g.n.ok("user", "suspend", g.name)
+}
+
+// TestRestoreHoldsAccess takes everything from one of two guests after the backup.
+func TestRestoreHoldsAccess(t *testing.T) {
 	for name, save := range rewinds {
 		t.Run(name, func(t *testing.T) {
-			n := startNode(t, "--web", testkit.Addr(t))
-			removed, kept := n.addLink("/removed"), n.addLink("/kept")
-			upload := func(link string, status int) {
-				t.Helper()
-				wantStatus(t, startUpload(t, link+"/a").send("text").end(), status)
-			}
+			const held, anyReason = "wakefs resume", " "
+			keepsTokens := name != "offsite" // that makes a new file system
+			n := startNode(t, "--web", testkit.Addr(t), "--s3", testkit.Addr(t), "--listen", testkit.Addr(t))
+			gone, kept := n.addGuest("gone"), n.addGuest("kept")
+			gone.try("")
+			gone.machine.stop()
+			kept.machine.stop()
+			formerLogin := *kept.browser
+			forNode, forNodeID := n.addToken("--role", "node")
+
 			rewind := save(n)
-			n.ok("link", "remove", removed)
+			gone.remove()
+			n.ok("token", "remove", gone.token)
+			n.ok("token", "remove", forNodeID)
 			n.stop()
 			rewind()
 			n.start()
 
-			upload(removed, http.StatusForbidden)
-			upload(kept, http.StatusForbidden)
+			gone.try(held)
+			kept.try(held)
+			if keepsTokens {
+				gone.mountIsRefused(held)
+				kept.mountIsRefused(held)
+				runs := []string{"up", "--listen", testkit.Addr(t), "--join", n.listen(), "--token", forNode}
+				newNode(t).says(exitFailed, runs, held)
+			}
+			if said := n.printedStatus(); !strings.Contains(said, "`"+held) {
+				t.Errorf("the status does not say what to do:\n%s", said)
+			}
 			n.says(exitOK, []string{"link", "list"}, " held ")
-			n.says(exitOK, []string{"link", "resume", kept}, "is open")
+			n.says(exitOK, []string{"resume"}, "user:gone", "key:gone", "bucket:gone", "uploads to /gone")
+			fresh := n.addGuest("fresh")
+			fresh.try("")
+			fresh.machine.expect("fresh/a", "text")
+			fresh.machine.stop()
+
+			n.says(exitFailed, []string{"resume", "key:kept", "key:fresh"}, "not held")
+			n.says(exitOK, []string{"resume", "key:kept"}, "RESUMED")
 			n.stop()
 			n.start()
-			upload(removed, http.StatusForbidden)
-			upload(kept, http.StatusCreated)
-			n.expect("kept/a", "text")
+			wantS3(t, kept.s3, http.StatusOK, "GET", "kept/a", "")
+			gone.try(held)
 
-			n.ok("link", "resume", "--all")
-			upload(removed, http.StatusCreated)
+			gone.remove()
+			if keepsTokens {
+				n.ok("token", "remove", gone.token)
+				n.ok("token", "remove", forNodeID)
+			}
+			n.ok("resume", "--all")
+			formerLogin.want(n, "/download/kept/a", "", http.StatusSeeOther, "")
+			kept.try("")
+			gone.try(anyReason)
+			if keepsTokens {
+				gone.mountIsRefused("revoked")
+				kept.machine.start()
+				kept.machine.expect("kept/a", "text")
+				kept.machine.stop()
+			}
+			n.says(exitOK, []string{"resume"}, "Nothing is held")
+			if said := n.printedStatus(); strings.Contains(said, held) {
+				t.Errorf("the warning outlasts the hold:\n%s", said)
+			}
 			n.stop()
 		})
 	}
+}
+
+// TestHoldInACluster recovers one of two nodes while a machine stays mounted.
+func TestHoldInACluster(t *testing.T) {
+	at := testkit.Addr(t)
+	a := startNode(t, "--disks", "1", "--listen", at)
+	b := a.join(at, "--s3", testkit.Addr(t))
+	a.write("photos/a", "text")
+	key := b.s3Client("camera", "--bucket", "photos")
+	token, _ := a.addToken("--all-files")
+	m := a.mountAt(at, "--token", token, "--state", t.TempDir())
+	m.expect("photos/a", "text")
+	b.kill()
+	a.kill()
+
+	a.ok("recover", "--yes")
+	a.start()
+	forNode, _ := a.addToken("--role", "node")
+	b.flags = append(b.flags, "--join", at, "--token", forNode)
+	b.start()
+	wantS3(t, key, http.StatusForbidden, "GET", "photos/a", "")
+	m.eventually("the machine is refused", func() error {
+		err := os.WriteFile(m.path("photos/early"), nil, 0o644)
+		if err == nil {
+			t.Fatal("the held machine can write")
+		}
+		if !errors.Is(err, unix.EPERM) {
+			return err
+		}
+		return nil
+	})
+
+	a.ok("resume", "--all")
+	wantS3(t, key, http.StatusOK, "GET", "photos/a", "")
+	m.eventually("the machine writes again", func() error { return os.WriteFile(m.path("photos/b"), []byte("more"), 0o644) })
+	a.expect("photos/b", "more")
 }
 
 // TestRestoreDisablesSend saves a site while a file waits for the centre. A newer version is

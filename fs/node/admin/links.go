@@ -16,8 +16,7 @@ const (
 	DefaultLinkFiles = "10000"
 )
 
-// LinkRequest is the request of "link.add", and with only an ID of "link.remove" and
-// "link.resume".
+// LinkRequest is the request of "link.add", and with only an ID of "link.remove".
 type LinkRequest struct {
 	ID       string        `json:"id,omitempty"`
 	Folder   []byte        `json:"folder,omitempty"`

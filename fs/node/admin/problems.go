@@ -47,6 +47,7 @@ const (
 	WarningRebuildWaits = "rebuild-waits" // data that has its protection cannot leave a disk
 	WarningClockDiffers = "clock-differs" // a node's clock is far from the others'
 
+	WarningAccessHeld         = "access-held"         // since a restore or recovery
 	WarningTaskFails          = "task-fails"          // a node's background task has ended, or fails
 	WarningDiskCorrupts       = "disk-corrupts"       // a disk has had several corrupt shards
 	WarningCertificateExpires = "certificate-expires" // of S3 or the console; also if it has expired

@@ -27,6 +27,15 @@ type Sealer interface {
 	Unseal(what string, sealed []byte) ([]byte, error)
 }
 
+// InClear is the Sealer of a note that has no secrets, and is not encrypted.
+type InClear struct{}
+
+// Seal implements Sealer.
+func (InClear) Seal(_ string, b []byte) ([]byte, error) { return b, nil }
+
+// Unseal implements Sealer.
+func (InClear) Unseal(_ string, b []byte) ([]byte, error) { return b, nil }
+
 // A Note holds a T. It is safe for concurrent use. Callers must not modify the values that it
 // returns.
 type Note[T any] struct {

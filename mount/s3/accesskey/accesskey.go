@@ -5,12 +5,14 @@ package accesskey
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/mount/hold"
 	"github.com/wakefs/wakefs/mount/internal/sealed"
 )
 
@@ -103,6 +105,7 @@ func (l *Keys) Insert(k Key) error {
 type Ring struct {
 	note   *sealed.Note[Keys]
 	rights Rights
+	holds  *hold.List
 }
 
 // Rights gives a copy of a stored key the present rights of its user. These may be a second old,
@@ -114,10 +117,16 @@ func (r *Ring) Follow(rights Rights) { r.rights = rights }
 
 // NewRing returns the keys of the file system that m belongs to.
 func NewRing(m fs.Meta, sealer Sealer) *Ring {
-	return &Ring{sealed.New[Keys](m, sealer, "s3 keys"), func(context.Context, *Key, bool) error { return nil }}
+	return &Ring{
+		note: sealed.New[Keys](m, sealer, "s3 keys"), holds: hold.NewList(m),
+		rights: func(context.Context, *Key, bool) error { return nil },
+	}
 }
 
-// Lookup returns the key with an ID, or nil if there is none or it is suspended.
+// Holds returns the list of the held credentials, which include the keys.
+func (r *Ring) Holds() *hold.List { return r.holds }
+
+// Lookup returns the key with an ID, or nil if there is none or it is suspended. hold.ErrHeld.
 func (r *Ring) Lookup(ctx context.Context, id string) (*Key, error) {
 	keys, err := r.note.Recent(ctx)
 	isNew := err == nil && keys.withID(id) == nil
@@ -130,6 +139,9 @@ func (r *Ring) Lookup(ctx context.Context, id string) (*Key, error) {
 
 	k := *keys.withID(id)
 	if err := r.rights(ctx, &k, isNew); err != nil || k.Suspended {
+		return nil, err
+	}
+	if err := r.holds.Check(ctx, hold.Key(id)); err != nil {
 		return nil, err
 	}
 	return &k, nil
@@ -152,6 +164,7 @@ func (r *Ring) List(ctx context.Context) ([]Key, error) {
 const ShareKey = "share"
 
 // Signer returns the key with a name. It makes ShareKey on first use, which reads as root.
+// hold.ErrHeld.
 func (r *Ring) Signer(ctx context.Context, name string) (Key, error) {
 	for {
 		keys, err := r.note.Current(ctx)
@@ -161,6 +174,9 @@ func (r *Ring) Signer(ctx context.Context, name string) (Key, error) {
 		i, ok := keys.search(name)
 		if ok {
 			k := (*keys)[i]
+			if err := r.holds.Check(ctx, hold.Key(k.ID)); err != nil {
+				return Key{}, fmt.Errorf("the key %s: %w", name, err)
+			}
 			if err := r.rights(ctx, &k, true); err != nil || !k.Suspended {
 				return k, err
 			}

@@ -23,7 +23,7 @@ that serves the console takes the uploads.`,
   wakefs link list
   wakefs link remove 4kq7xw2m`,
 	}
-	cmd.AddCommand(newList(admin.ListLinks, "List the upload links", printLinks), newLinkAdd(), newLinkRemove(), newLinkResume())
+	cmd.AddCommand(newList(admin.ListLinks, "List the upload links", printLinks), newLinkAdd(), newLinkRemove())
 	return cmd
 }
 
@@ -98,43 +98,6 @@ func newLinkRemove() *cobra.Command {
 			return err
 		},
 	}
-}
-
-func newLinkResume() *cobra.Command {
-	var all bool
-	cmd := &cobra.Command{
-		Use:   "resume [ID|URL...]",
-		Short: "Let upload links work again after a restore",
-		Long: `Let upload links work again after a restore or recovery. All links are held then, because the
-metadata may still have those that you had removed.`,
-		Args: args(cobra.ArbitraryArgs),
-		RunE: func(cmd *cobra.Command, ids []string) error {
-			if all == (len(ids) > 0) {
-				return usagef("name the links that `wakefs link list` shows as held, or give --all")
-			}
-			if all {
-				list, err := call(cmd.Context(), admin.ListLinks, admin.None{})
-				if err != nil {
-					return err
-				}
-				for _, l := range list {
-					if l.State == admin.LinkHeld {
-						ids = append(ids, l.ID)
-					}
-				}
-			}
-			for _, id := range ids {
-				l, err := call(cmd.Context(), admin.ResumeLink, admin.LinkRequest{ID: admin.LinkIDIn(id)})
-				if err != nil {
-					return err
-				}
-				fmt.Fprintf(cmd.OutOrStdout(), "The link %s to %s is %s.\n", l.ID, readable(l.Folder), l.State)
-			}
-			return nil
-		},
-	}
-	cmd.Flags().BoolVar(&all, "all", false, "resume all held links")
-	return cmd
 }
 
 func printLinks(out io.Writer, list []admin.UploadLink) error {

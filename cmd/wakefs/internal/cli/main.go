@@ -159,7 +159,7 @@ function wait has found.`,
 	addCommands(root, "Files and their history", newCp(), newLog(), newUndo(), newSnapshot(), newHistory(), newQuota())
 	addCommands(root, "Access", newUser(), newLink(), newS3(), newToken())
 	addCommands(root, "Disks and machines", newDisk(), newNodes(), newProtect(), newExplain(), newUpgrade())
-	addCommands(root, "Check, back up and restore", newFsck(), newBackup(), newOffsite(), newRestore(), newRecover())
+	addCommands(root, "Check, back up and restore", newFsck(), newBackup(), newOffsite(), newRestore(), newRecover(), newResume())
 	addCommands(root, "Other", newVersion(), manpage.Command(serviceFile, args(cobra.NoArgs)))
 	// These commands write binary data or control the terminal. The output of all others is
 	// sanitized.

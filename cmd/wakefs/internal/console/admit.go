@@ -10,12 +10,15 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/mount/account"
+	"github.com/wakefs/wakefs/mount/hold"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 )
 
 var errNoLogin = refusal{http.StatusUnauthorized, errors.New("your login has ended; log in again")}
 
 var errSuspended = forbidden("your account is suspended; ask an administrator")
+
+var errHeld = refusal{http.StatusForbidden, hold.ErrHeld}
 
 // The cookies. One has the login. The other marks a browser that has had one, and outlasts it.
 const loginCookie, browserCookie = "wakefs", "wakefs-browser"
@@ -118,16 +121,33 @@ func (r *request) findAccount(choose func(*account.Directory) *account.User) (*a
 	ctx, cancel := r.s.withMetaTimeout(r.Context())
 	defer cancel()
 	a, err := r.s.o.Users.Find(ctx, choose)
+	holds := r.s.o.Users.Holds()
+	if err == nil && a != nil {
+		err = explainHold(holds.Check(ctx, a.HoldID()))
+	}
 	if statusOf(err) == http.StatusServiceUnavailable && slices.Contains(statusPages, r.Pattern) {
-		if last := choose(r.s.o.Users.Last()); last != nil && last.Role != account.Member {
+		last := choose(r.s.o.Users.Last())
+		if last != nil && last.Role != account.Member && !holds.Last()[last.HoldID()] {
 			return last, nil
 		}
 	}
-	return a, err
+	if err != nil {
+		return nil, err
+	}
+	return a, nil
+}
+
+// explainHold turns hold.ErrHeld into errHeld, and keeps any other error.
+func explainHold(err error) error {
+	if errors.Is(err, hold.ErrHeld) {
+		return errHeld
+	}
+	return err
 }
 
 func (r *request) lookUpKey(id string) (*accesskey.Key, error) {
 	ctx, cancel := r.s.withMetaTimeout(r.Context())
 	defer cancel()
-	return r.s.o.Keys.Lookup(ctx, id)
+	key, err := r.s.o.Keys.Lookup(ctx, id)
+	return key, explainHold(err)
 }

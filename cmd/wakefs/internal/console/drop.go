@@ -18,6 +18,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/hold"
 )
 
 // The handlers of this file serve the holders of upload links. They must not learn a name, so each
@@ -208,6 +209,8 @@ func dropRefusal(err error) (refused refusal) {
 		return refused
 	case errors.Is(err, uploadlink.ErrOver):
 		return refusal{http.StatusForbidden, uploadlink.ErrOver}
+	case errors.Is(err, hold.ErrHeld):
+		return errHeld
 	case errors.Is(err, uploadlink.ErrKey):
 		return refusal{http.StatusUnprocessableEntity, uploadlink.ErrKey}
 	case errors.Is(err, uploadlink.ErrFiles):

@@ -114,7 +114,7 @@ func loginWithSecret(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := r.s.o.Keys.Lookup(ctx, name)
+	key, err := r.lookUpKey(name)
 	if err != nil {
 		return nil, err
 	}
@@ -139,6 +139,9 @@ func loginWithSecret(r *request) (reply, error) {
 		return nil, errSuspended
 	case next == "/":
 		next = startPage(a)
+	}
+	if err := r.s.o.Users.Holds().Check(ctx, a.HoldID()); err != nil {
+		return nil, explainHold(err)
 	}
 	r.logInAccount(a)
 	return redirect{to: next}, nil

@@ -29,12 +29,16 @@ type linkMaker struct {
 	isUser bool // it is the request's
 }
 
-// makerOf returns nil if the link has ended with its maker. A suspension only pauses the link.
+// makerOf returns nil if the link has ended with its maker. A suspension or a hold only pauses
+// the link.
 func (r *request) makerOf(l *publiclink.Link, subject string) (*linkMaker, error) {
 	token := l.Token()
 	signer, err := r.signerOf(token, subject)
 	if errors.Is(err, errLinkOver) {
-		return r.suspendedMaker(l, subject)
+		return r.pausedMaker(l, subject, "suspended")
+	}
+	if errors.Is(err, errHeld) {
+		return r.pausedMaker(l, subject, "held")
 	}
 	if err != nil {
 		return nil, err
@@ -49,8 +53,8 @@ func (r *request) makerOf(l *publiclink.Link, subject string) (*linkMaker, error
 	return maker, nil
 }
 
-// suspendedMaker is makerOf for a link that does not work at present.
-func (r *request) suspendedMaker(l *publiclink.Link, subject string) (*linkMaker, error) {
+// pausedMaker is makerOf for a link that does not work at present.
+func (r *request) pausedMaker(l *publiclink.Link, subject, state string) (*linkMaker, error) {
 	token := l.Token()
 	ctx, cancel := r.s.withMetaTimeout(r.Context())
 	defer cancel()
@@ -59,13 +63,13 @@ func (r *request) suspendedMaker(l *publiclink.Link, subject string) (*linkMaker
 		return nil, err
 	}
 	if u := users.Named(token.Signer); u != nil && u.HasLinked(token, subject) {
-		return &linkMaker{name: u.Name + ", who is suspended"}, nil
+		return &linkMaker{name: u.Name + ", who is " + state}, nil
 	}
 
 	keys, err := r.s.o.Keys.List(ctx)
 	for _, k := range keys {
 		if k.ID == token.Signer {
-			return &linkMaker{name: "the suspended key " + k.Name}, nil
+			return &linkMaker{name: "the " + state + " key " + k.Name}, nil
 		}
 	}
 	return nil, err

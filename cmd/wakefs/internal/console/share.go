@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"path"
 	"slices"
@@ -99,7 +100,7 @@ func (r *request) signLink(p, subject string, life time.Duration) (token account
 	default:
 		k, err := r.s.o.Keys.Signer(r.Context(), accesskey.ShareKey)
 		if err != nil {
-			return token, err
+			return token, explainHold(err)
 		}
 		token = account.Sign(k.ID, k.Secret, keyLinkPurpose(subject), life)
 	}
@@ -169,6 +170,9 @@ func sharedFile(r *request) (reply, error) {
 		f, err = open()
 		return err
 	})
+	if errors.Is(err, errHeld) {
+		return nil, errHeld
+	}
 	if status := statusOf(err); err != nil && status < http.StatusInternalServerError {
 		return nil, errLinkOver
 	} else if err != nil {

@@ -76,6 +76,9 @@ func (n *Node) openRouter(ctx context.Context) error {
 	if err := n.identify(st.System); err != nil {
 		return err
 	}
+	if err := n.holdTokens(ctx); err != nil {
+		return err
+	}
 	if err := n.trust.Use(ctx, n.session); err != nil || n.listener == nil {
 		return err
 	}

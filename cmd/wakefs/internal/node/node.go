@@ -199,6 +199,7 @@ func open(ctx context.Context, cfg Config, env environment, log *slog.Logger) (*
 		n.openOffsite,
 		n.openUsers,
 		n.holdAfterRewind,
+		n.addFirstUsers,
 		n.openFunctions,
 		n.openMount,
 		n.makeFolders,

@@ -5,23 +5,45 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/trust"
+	"github.com/wakefs/wakefs/mount/hold"
 	"github.com/wakefs/wakefs/triggers/deploy/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// holdAfterRewind holds the upload links and disables the functions that use the network, once
-// after a restore or recovery. The metadata lacks the latest changes, so it may have links that
-// were removed, and events whose requests were made. It must run before functions and servers do.
+// After a restore or recovery, the metadata lacks the latest changes. So it may have credentials that
+// were removed, and events whose requests were made. Even a recovery that has lost nothing cannot
+// know that, because the voters that could tell are gone.
+
+// holdTokens is the part of holdAfterRewind that must come before the member list is in use, since
+// machines are served from then on. At every start, it lets that list follow the holds.
+func (n *Node) holdTokens(ctx context.Context) error {
+	list := hold.NewList(n.session)
+	n.followHolds(list)
+	if !n.layout.Rewound {
+		return nil
+	}
+	members, err := n.session.Members(ctx)
+	if err != nil {
+		return err
+	}
+	var ids []hold.ID
+	for _, m := range members {
+		if trust.MayBeHeld(m) {
+			ids = append(ids, hold.Token(m.ID))
+		}
+	}
+	return list.Hold(ctx, ids)
+}
+
+// holdAfterRewind holds all credentials and disables the functions that use the network, once after
+// a restore or recovery. It must run before functions and servers do.
 func (n *Node) holdAfterRewind(ctx context.Context) error {
 	if !n.layout.Rewound {
 		return nil
 	}
-	held, err := n.uploadLinks().HoldAll(ctx)
-	if err != nil {
+	if err := n.holdCredentials(ctx); err != nil {
 		return err
-	}
-	if held > 0 {
-		n.log.Warn("upload links are held after the restore or recovery; see `wakefs link resume`", "links", held)
 	}
 	if err := n.disableSenders(ctx); err != nil {
 		return err
@@ -34,6 +56,22 @@ func (n *Node) holdAfterRewind(ctx context.Context) error {
 	}
 	saved.Rewound = false
 	return saved.Save(n.dir)
+}
+
+func (n *Node) holdCredentials(ctx context.Context) error {
+	all, err := n.credentials(ctx)
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	var ids []hold.ID
+	for _, c := range all {
+		ids = append(ids, c.ID)
+	}
+	if err := n.users.Holds().Hold(ctx, ids); err != nil {
+		return err
+	}
+	n.log.Warn("access is held after the restore or recovery; see `wakefs resume`", "credentials", len(ids))
+	return n.users.EndAfterRewind(ctx)
 }
 
 func (n *Node) disableSenders(ctx context.Context) error {

@@ -105,8 +105,8 @@ func (n *Node) markStarted() {
 		LookForImages: n.images.Look,
 		S3Keys:        n.s3.keys, S3Endpoint: n.s3.url, Console: n.web.links, Clock: n.clock, Log: n.log,
 		ConsoleURL: n.web.url, Users: n.users, Links: n.uploadLinks(),
-		HandOver: n.handOverUploads,
-		Grants:   n.grants, Offsite: n.offsite, Local: n.localFacts, SpareMemory: n.cfg.txMemory(), StopWaits: n.stopWaits,
+		HandOver: n.handOverUploads, Credentials: n.credentials,
+		Grants: n.grants, Offsite: n.offsite, Local: n.localFacts, SpareMemory: n.cfg.txMemory(), StopWaits: n.stopWaits,
 		Disks: api.DiskParts{Manager: n.diskManager, Copier: n.copier},
 	})
 	n.startDiskManager()

@@ -365,5 +365,6 @@ func (o operator) newGeneration(how string, fit func(*machine) bool, end func(*m
 				o.admit(x)
 			}
 		}
+		ask[[]admin.HeldCredential](o, string(admin.ResumeHeld), admin.ResumeRequest{All: true})
 	})
 }

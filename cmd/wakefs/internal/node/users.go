@@ -32,11 +32,17 @@ func (c *FirstConfig) validate() error {
 	return nil
 }
 
-// openUsers opens the users and the access keys, and adds the first ones.
+// openUsers opens the users and the access keys.
 func (n *Node) openUsers(ctx context.Context) error {
 	n.s3.keys = accesskey.NewRing(n.session, n.trust)
 	n.users = account.NewStore(n.session, n.trust, n.s3.keys)
 	n.users.AvoidIDs(n.eachIDOfFiles)
+	_, err := n.users.Holds().Current(ctx) // the console needs it without a quorum too
+	return err
+}
+
+// addFirstUsers adds the first administrator and the first keys.
+func (n *Node) addFirstUsers(ctx context.Context) error {
 	cfg := &n.cfg.First
 	if *cfg == (FirstConfig{}) {
 		return nil

@@ -91,3 +91,31 @@ func publicTx(bucket *fs.Attr, old Xattrs, access string) *fs.Tx {
 	}
 	return tx
 }
+
+// EachPublic calls fn for each folder in the root that is public, even if its present name is not
+// that of a bucket.
+func EachPublic(ctx context.Context, m fs.Meta, fn func(name string, folder fs.Ino)) error {
+	const page = 1000
+	for after := ""; ; {
+		entries, err := m.ReadDir(ctx, fs.RootIno, after, page)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			after = e.Name
+			if !e.Attr.IsDir() {
+				continue
+			}
+			access, err := m.GetXattr(ctx, e.Attr.Ino, publicXattr)
+			if k := fs.KindOf(err); err != nil && k != fs.KindNoAttr && k != fs.KindNotFound {
+				return err
+			}
+			if len(access) > 0 {
+				fn(e.Name, e.Attr.Ino)
+			}
+		}
+		if len(entries) < page {
+			return nil
+		}
+	}
+}

@@ -2,6 +2,7 @@ package uploadlink
 
 import (
 	"context"
+	"errors"
 	"path"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/account"
+	"github.com/wakefs/wakefs/mount/hold"
 )
 
 // A link holds its folder by an anchor, so it follows a rename and ends with a deletion. The path
@@ -24,6 +26,13 @@ func (s *Store) locate(ctx context.Context, r *record, u *account.User) (admin.U
 	if fs.KindOf(err) == fs.KindNotFound {
 		l.State = admin.LinkEnded
 		return l, 0, nil
+	}
+	if err == nil && l.State != admin.LinkExpired {
+		err = s.cfg.Users.Holds().Check(ctx, hold.Link(r.ID))
+	}
+	if errors.Is(err, hold.ErrHeld) {
+		l.State = admin.LinkHeld
+		err = nil
 	}
 	if err != nil || p == r.Folder {
 		return l, dir, err

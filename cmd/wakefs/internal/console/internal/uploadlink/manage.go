@@ -132,7 +132,7 @@ func (s *Store) Remove(ctx context.Context, id string) (removed admin.UploadLink
 	err = s.change(ctx, func(_ *fs.Tx, all []*record) ([]*record, error) {
 		i := slices.IndexFunc(all, func(r *record) bool { return r.ID == id })
 		if i < 0 {
-			return nil, noSuchLink(id)
+			return nil, fs.Errorf("", fs.KindNotFound, "", "there is no upload link %q; see the list of links", id)
 		}
 		removed = all[i].describe(nil)
 		_, p, err := s.findFolder(ctx, all[i])
@@ -303,10 +303,6 @@ func (s *Store) createFolder(ctx context.Context, p string, u *account.User) err
 		root.Owner = u.Cred()
 	}
 	return root.MkdirAll(ctx, p)
-}
-
-func noSuchLink(id string) error {
-	return fs.Errorf("", fs.KindNotFound, "", "there is no upload link %q; see the list of links", id)
 }
 
 func invalid(format string, args ...any) error {

@@ -17,6 +17,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/account"
+	"github.com/wakefs/wakefs/mount/hold"
 )
 
 // The errors that a link's holder may learn.
@@ -45,7 +46,8 @@ type Link struct {
 	files  *userfs.FS
 }
 
-// Open returns the link of a token, which is the last name in its URL. Errors: ErrOver.
+// Open returns the link of a token, which is the last name in its URL. Errors: ErrOver,
+// hold.ErrHeld.
 func (s *Store) Open(ctx context.Context, token string) (*Link, error) {
 	ctx, cancel := withTimeout(ctx)
 	defer cancel()
@@ -74,6 +76,9 @@ func (s *Store) Open(ctx context.Context, token string) (*Link, error) {
 	l := &Link{s: s, token: token, record: r, files: s.filesOf(r, u)}
 	if l.UploadLink, l.dir, err = s.locate(ctx, r, u); err != nil {
 		return nil, err
+	}
+	if l.State == admin.LinkHeld {
+		return nil, hold.ErrHeld
 	}
 	if l.State != admin.LinkOpen && l.State != admin.LinkFull {
 		return nil, ErrOver

@@ -66,8 +66,6 @@ type record struct {
 	Secret  string `json:"secret"`            // its digest
 	Account string `json:"account,omitempty"` // from accountDigest; empty if the link has no User
 	GID     uint32 `json:"gid"`               // for a link without a User
-	// Held has the digest instead of Secret while the link is held, so that no release accepts it.
-	Held string `json:"held,omitempty"`
 	// Receipts are those of the last deliveries, and files with an idempotency key, oldest first.
 	Receipts []string `json:"receipts,omitempty"`
 	Staged   int64    `json:"staged,omitempty"` // the part of Bytes that waits in deliveries
@@ -122,8 +120,6 @@ func (r *record) describe(u *account.User) admin.UploadLink {
 	switch {
 	case !time.Now().Before(l.Expires):
 		l.State = admin.LinkExpired
-	case r.Held != "":
-		l.State = admin.LinkHeld
 	case u != nil && (u.Suspended || u.Role == account.Viewer):
 		l.State = admin.LinkPaused
 	case l.Files >= l.MaxFiles || l.Bytes >= l.MaxBytes:

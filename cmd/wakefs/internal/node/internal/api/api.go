@@ -41,6 +41,7 @@ type Server struct {
 	files    fileHandlers
 	fsck     fsckHandlers
 	grants   grantHandlers
+	held     heldHandlers
 	history  historyHandlers
 	links    linkHandlers
 	logs     logHandlers
@@ -155,7 +156,8 @@ func (s *Server) calls() map[string]call {
 	serve(r, admin.AddLink, s.links.add)
 	serve(r, admin.ListLinks, s.links.list)
 	serve(r, admin.RemoveLink, s.links.remove)
-	serve(r, admin.ResumeLink, s.links.resume)
+	serve(r, admin.ListHeld, s.held.list)
+	serve(r, admin.ResumeHeld, s.held.resume)
 	serve(r, admin.LinkToConsole, s.web.web)
 	serve(r, admin.PlanGrants, forOperator(s.grants.plan))
 	serve(r, admin.AddGrants, forOperator(s.grants.add))

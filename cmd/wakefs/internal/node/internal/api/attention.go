@@ -23,6 +23,9 @@ func (h *statusHandlers) addLists(ctx context.Context, f *diagnosis.Facts) {
 
 	f.Watches, f.FunctionsErr = within(ctx, statusMetricsWait, h.watchLetters)
 	f.Quotas, f.QuotasErr = fetchList[admin.Quota](ctx, h.listQuotas)
+
+	held, err := within(ctx, statusMetricsWait, h.held.held)
+	f.Held = len(held) > 0 || err != nil && len(h.held.holds.Last()) > 0
 }
 
 func fetchList[T any](ctx context.Context, fetch call) (list []T, err error) {

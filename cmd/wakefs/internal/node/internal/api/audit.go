@@ -57,7 +57,7 @@ var changes = map[string]func(request []byte) []any{
 		return []any{"bucket", q.Bucket, "read", q.Read, "list", q.List}
 	}),
 	string(admin.AddLink):       fields(linkFields),
-	string(admin.ResumeLink):    fields(linkFields),
+	string(admin.ResumeHeld):    fields(func(q *admin.ResumeRequest) []any { return []any{"names", q.Names, "all", q.All} }),
 	string(admin.RemoveLink):    fields(linkFields),
 	string(admin.ShareObject):   fields(func(q *admin.S3Share) []any { return []any{"path", q.Path, "for", q.For} }),
 	string(admin.LinkToConsole): fields(func(q *admin.WebRequest) []any { return []any{"log_out", q.LogOut} }),

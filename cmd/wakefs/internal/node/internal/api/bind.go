@@ -64,13 +64,14 @@ type Parts struct {
 	// LookForImages is imagekeeper.Keeper.Look.
 	LookForImages func(context.Context)
 
-	S3Keys     *accesskey.Ring
-	S3Endpoint string  // empty if the node does not serve S3
-	Console    Console // nil if it serves none
-	ConsoleURL string
-	HandOver   func(context.Context, fs.Cred) error // see console.HandOverUploads
-	Users      *account.Store
-	Links      UploadLinks
+	S3Keys      *accesskey.Ring
+	Credentials func(context.Context) ([]Credential, error) // all that can be held
+	S3Endpoint  string                                      // empty if the node does not serve S3
+	Console     Console                                     // nil if it serves none
+	ConsoleURL  string
+	HandOver    func(context.Context, fs.Cred) error // see console.HandOverUploads
+	Users       *account.Store
+	Links       UploadLinks
 
 	Clock func() int64 // ns since the Unix epoch
 	Log   *slog.Logger
@@ -96,6 +97,7 @@ func (s *Server) Bind(p Parts) {
 	s.grants = grantHandlers{store: p.Grants, peers: p.Peers, programs: p.Programs, routes: s.calls(), log: p.Log}
 	s.grants.lookForImages = p.LookForImages
 	s.history = historyHandlers{meta: p.Meta, session: p.Session}
+	s.held = heldHandlers{holds: p.Users.Holds(), credentials: p.Credentials, trust: p.Trust}
 	s.links = linkHandlers{links: p.Links}
 	s.logs = logHandlers{session: p.Session, output: p.Output, router: p.Router, peers: p.Peers, log: p.Log}
 	s.mounts = mountHandlers{meta: p.Meta, forward: &s.forward, removals: &s.removals}
@@ -119,7 +121,7 @@ func (s *Server) Bind(p Parts) {
 		version: p.Version, started: p.Started, mountPoint: p.MountPoint, data: p.Data, dir: p.Dir,
 		session: p.Session, flushTime: p.Meta.FlushTime, disks: p.Servers.Local, janitor: p.Janitor,
 		repair: p.Repair, assessor: &s.assessor, mounts: &s.mounts, nodes: &s.nodes, reporter: &s.reporter,
-		running: p.Functions.Running, sandbox: p.Sandbox, programs: p.Programs,
+		running: p.Functions.Running, sandbox: p.Sandbox, programs: p.Programs, held: &s.held,
 		listFunctions: s.forward.toLeader(string(admin.ListFunctions), jsonCall(s.triggers.triggerList)),
 		listQuotas:    s.forward.toLeader(wire.Quotas, jsonCall(s.quotas.quota)),
 	}

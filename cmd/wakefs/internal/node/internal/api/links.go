@@ -11,8 +11,6 @@ type UploadLinks interface {
 	Add(context.Context, admin.LinkRequest) (admin.UploadLink, error)
 	List(context.Context) ([]admin.UploadLink, error)
 	Remove(ctx context.Context, id string) (admin.UploadLink, error)
-	HoldAll(context.Context) (held int, err error)
-	Resume(ctx context.Context, id string) (admin.UploadLink, error)
 }
 
 // linkHandlers serve `wakefs link`, on any node.
@@ -28,8 +26,4 @@ func (h *linkHandlers) list(ctx context.Context, _ admin.None) (admin.List[admin
 
 func (h *linkHandlers) remove(ctx context.Context, q admin.LinkRequest) (admin.UploadLink, error) {
 	return h.links.Remove(ctx, admin.LinkIDIn(q.ID))
-}
-
-func (h *linkHandlers) resume(ctx context.Context, q admin.LinkRequest) (admin.UploadLink, error) {
-	return h.links.Resume(ctx, admin.LinkIDIn(q.ID))
 }

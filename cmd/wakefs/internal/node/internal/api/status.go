@@ -43,6 +43,7 @@ type statusHandlers struct {
 	running   func() int
 	sandbox   func() ([]string, error)
 	programs  func() admin.Programs
+	held      *heldHandlers
 
 	listFunctions, listQuotas call // on the leader
 }

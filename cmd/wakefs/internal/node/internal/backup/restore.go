@@ -23,8 +23,8 @@ import (
 )
 
 // HeldAdvice tells the operator what the first start with older metadata stops.
-const HeldAdvice = "upload links will be held, since they may have been removed later: check `wakefs link list`,\n" +
-	"  and run `wakefs link resume`\n" +
+const HeldAdvice = "users, keys, tokens, upload links and public buckets will be held, since you may have removed\n" +
+	"  some later: after the start, see `wakefs resume`\n" +
 	"functions that use the network will be disabled, since they would repeat their requests: give any\n" +
 	"  installation of send a new Prefix, check `wakefs function list`, and run `wakefs function enable`\n"
 

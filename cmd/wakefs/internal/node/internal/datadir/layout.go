@@ -45,7 +45,7 @@ type Layout struct {
 	// Alone is set if the metadata was restored or recovered since the node last ran.
 	Alone bool `json:"alone,omitempty"`
 	// Rewound is set from a restore or recovery until the node has stopped what must not resume by
-	// itself: upload links, and functions that use the network.
+	// itself: credentials, and functions that use the network.
 	Rewound bool `json:"rewound,omitempty"`
 	// Others holds the addresses of the other nodes at the restore. None of them may be running
 	// when this node starts.

@@ -35,6 +35,7 @@ func Attention(f Facts) []admin.Problem {
 	d.checkRoom()
 	d.checkOffsiteGrowth()
 	d.checkAllowedHTTP()
+	d.checkHeld()
 	if f.FunctionsErr != nil {
 		d.add(admin.WarningFunctionsUnknown, "", "the state of the functions is unknown: "+f.FunctionsErr.Error(),
 			"if that lasts, see the leader's log")
@@ -68,6 +69,14 @@ func (d *diagnosis) checkFreeSpace() {
 	}
 	what := fmt.Sprintf("space is running out: %s of %s are free", humanize.IBytes(st.Free), humanize.IBytes(st.Capacity))
 	d.add(admin.WarningSpaceLow, "", what, d.fullAdvice())
+}
+
+func (d *diagnosis) checkHeld() {
+	if d.Held {
+		d.add(admin.WarningAccessHeld, "",
+			"users, keys, tokens, upload links or public buckets are held since the restore or recovery",
+			"to see them, and to let them work again, run", "resume")
+	}
 }
 
 // checkAllowedHTTP names a node of the smallest group that allows the same requests. A function

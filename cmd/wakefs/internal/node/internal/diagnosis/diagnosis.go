@@ -38,6 +38,7 @@ type Facts struct {
 	Watches      []admin.Watch // with only their names and dead letters
 	Quotas       []admin.Quota
 	QuotasErr    error // likewise
+	Held         bool  // some credentials are
 }
 
 // Node is a node with what it has said about itself.
