@@ -47,12 +47,16 @@ func TestS3NeedsTLSBetweenMachines(t *testing.T) {
 	curl(away, "public text", endpoint+"/open/a")
 	curl(away, "200", "-w", "%{http_code}", endpoint+"/_health")
 	curl(away, "private text", signed("-H", "X-Forwarded-Proto: https", endpoint+"/closed/a")...)
-	curl(home, "private text", signed("http://127.0.0.1:9000/closed/a")...)
+	curl(home, "private text", signed(key.Endpoint+"/closed/a")...)
+	n.says(exitOK, []string{"s3", "key", "add", "other", "--bucket", "closed"}, "warning: S3 has no TLS", "--s3-cert")
+	n.says(exitFailed, []string{"s3", "share", "s3://closed/a"}, "--s3-cert", "--endpoint "+key.Endpoint)
+	curl(home, "private text", strings.TrimSpace(n.ok("s3", "share", "s3://closed/a", "--endpoint", key.Endpoint)))
 
 	n.stop()
 	n.flags = append(n.flags, "--s3-url", endpoint)
 	n.start()
 	curl(away, "private text", signed(endpoint+"/closed/a")...)
 	curl(away, "private text", link)
+	curl(away, "private text", strings.TrimSpace(n.ok("s3", "share", "s3://closed/a")))
 	n.stop()
 }

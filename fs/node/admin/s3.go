@@ -14,8 +14,8 @@ type S3Key = accesskey.Key
 // NewS3Key is the response to "s3.key.add".
 type NewS3Key struct {
 	S3Key
-	Endpoint string `json:"endpoint,omitempty"` // of the node that was asked, if it serves S3
-	// Warnings name the buckets that the key's user may not enter.
+	Endpoint string `json:"endpoint,omitempty"` // of the node that was asked, if it accepts keys
+	// Warnings say where the key will not work, such as in a bucket that its user may not enter.
 	Warnings []string `json:"warnings,omitempty"`
 }
 

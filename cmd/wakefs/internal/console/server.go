@@ -48,7 +48,7 @@ import (
 type Options struct {
 	URL     string      // at which browsers reach it; it may have a path, but no final slash
 	Proxy   *Proxy      // may be nil
-	S3URL   string      // empty if the node serves no S3
+	S3URL   string      // empty if the node accepts no keys from other machines
 	Node    *wire.Admin // the node's admin API
 	Meta    fs.Meta     // a session of its own
 	Stripes *client.Stripes

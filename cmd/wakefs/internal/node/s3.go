@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"log/slog"
+	"net"
 	"os"
 	"path"
 	"path/filepath"
@@ -102,6 +103,22 @@ func (n *Node) openS3(ctx context.Context) (err error) {
 	n.serveHTTP(&n.s3.httpServer, server)
 	return nil
 }
+
+// s3URLForKeys returns the URL at which the node accepts keys, or "" if there is none. Without TLS,
+// that URL is for this machine only.
+func (n *Node) s3URLForKeys() string {
+	if !n.lacksS3TLS() {
+		return n.s3.url
+	}
+	host, port, _ := net.SplitHostPort(n.s3.listener.Addr().String()) // it is valid
+	if !net.ParseIP(host).IsUnspecified() {
+		return ""
+	}
+	return "http://" + net.JoinHostPort("127.0.0.1", port)
+}
+
+// lacksS3TLS reports whether the node serves S3, but refuses keys from other machines.
+func (n *Node) lacksS3TLS() bool { return n.s3.listener != nil && n.cfg.S3.needsTLS() }
 
 // openAccessLog returns the logger of S3 requests, or nil if there is none.
 func (n *Node) openAccessLog() (*slog.Logger, error) {

@@ -88,11 +88,15 @@ func (n *Node) openWeb(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s3URL := n.s3.url
+	if n.lacksS3TLS() {
+		s3URL = ""
+	}
 	self := admin.Dial(admin.Socket(n.cfg.Data))
 	n.group.OnClose("the console", func(context.Context) error { self.Close(); return nil })
 	server := console.New(console.Options{
 		URL: n.web.url, Node: self, Meta: session, Stripes: n.stripes, Inlined: n.janitor.Load().QueuePacking,
-		Users: n.users, S3URL: n.s3.url, Meter: &n.meter,
+		Users: n.users, S3URL: s3URL, Meter: &n.meter,
 		Proxy: &console.Proxy{Public: n.cfg.Web.URL != "", Networks: proxies, UserHeader: n.cfg.Web.UserHeader},
 		Keys:  n.s3.keys, Dir: n.dir, Owner: n.user(), Mount: n.cfg.Mount, Clock: n.clock, Log: n.log.With("part", "web"),
 	})

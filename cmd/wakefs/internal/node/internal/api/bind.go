@@ -66,7 +66,8 @@ type Parts struct {
 
 	S3Keys      *accesskey.Ring
 	Credentials func(context.Context) ([]Credential, error) // all that can be held
-	S3Endpoint  string                                      // empty if the node does not serve S3
+	S3Endpoint  string                                      // at which the node accepts keys; may be empty
+	S3LacksTLS  bool                                        // it refuses keys from other machines
 	Console     Console                                     // nil if it serves none
 	ConsoleURL  string
 	HandOver    func(context.Context, fs.Cred) error // see console.HandOverUploads
@@ -115,7 +116,7 @@ func (s *Server) Bind(p Parts) {
 	s.offsite = offsiteHandlers{service: p.Offsite, leads: p.Meta.Leads}
 	s.peer = peerHandlers{meta: p.Meta, scrubber: p.Scrubber, run: p.Functions.ServeRun}
 	s.protect = protectHandlers{session: p.Session, status: &s.status, clock: p.Clock}
-	s.s3 = s3Handlers{session: p.Session, keys: p.S3Keys, users: p.Users, endpoint: p.S3Endpoint}
+	s.s3 = s3Handlers{session: p.Session, keys: p.S3Keys, users: p.Users, endpoint: p.S3Endpoint, lacksTLS: p.S3LacksTLS}
 	s.secrets = secretHandlers{secrets: p.Functions.Secrets, clock: p.Clock}
 	s.status = statusHandlers{
 		version: p.Version, started: p.Started, mountPoint: p.MountPoint, data: p.Data, dir: p.Dir,

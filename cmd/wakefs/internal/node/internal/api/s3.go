@@ -21,8 +21,12 @@ type s3Handlers struct {
 	session  fs.Meta
 	keys     *accesskey.Ring
 	users    *account.Store
-	endpoint string // empty if this node does not serve S3
+	endpoint string // at which this node accepts keys; may be empty
+	lacksTLS bool   // it refuses keys and links from other machines
 }
+
+const noTLS = "S3 has no TLS on this node, so it refuses keys and links from other machines; start the node " +
+	"with --s3-cert, or with --s3-url for a proxy or a trusted network"
 
 func (h *s3Handlers) keyAdd(ctx context.Context, k admin.S3Key) (admin.NewS3Key, error) {
 	for _, bucket := range k.Buckets {
@@ -36,6 +40,9 @@ func (h *s3Handlers) keyAdd(ctx context.Context, k admin.S3Key) (admin.NewS3Key,
 	warnings, err := h.closedBuckets(ctx, &k)
 	if err != nil {
 		return admin.NewS3Key{}, err
+	}
+	if h.lacksTLS {
+		warnings = append(warnings, noTLS+".")
 	}
 	k, err = h.keys.Add(ctx, k)
 	return admin.NewS3Key{S3Key: k, Endpoint: h.endpoint, Warnings: warnings}, err
@@ -104,6 +111,13 @@ func (h *s3Handlers) share(ctx context.Context, q admin.S3Share) (string, error)
 	if q.For < time.Second || q.For > s3.MaxShare {
 		return "", fs.Errorf("share", fs.KindInvalid, "",
 			"a link can be valid for one second to seven days, not for %v", q.For)
+	}
+	if q.Endpoint == "" && h.lacksTLS {
+		advice := noTLS
+		if h.endpoint != "" {
+			advice += ". For a link that works on this machine only, add --endpoint " + h.endpoint
+		}
+		return "", fs.Errorf("share", fs.KindInvalid, "", "%s", advice)
 	}
 	if q.Endpoint+h.endpoint == "" {
 		return "", fs.Errorf("share", fs.KindInvalid, "",
