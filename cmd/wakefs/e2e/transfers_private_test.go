@@ -40,6 +40,21 @@ func TestSendRefusesPrivateFiles(t *testing.T) {
 	wantTaken(t, "with Private=send", arrived, "closed/a=secret", "other=secret", "own=secret", "shared=secret")
 }
 
+// TestSendAdvisesAfterMktemp does what the refusal says.
+func TestSendAdvisesAfterMktemp(t *testing.T) {
+	w := newSendWorld(t)
+	w.centre.ok("function", "disable", "receive") // so that files stay in the bucket
+	w.install("copy")
+	w.site.script(`mkdir -p mnt/copy; f=$(mktemp -p .); echo -n text > $f; mv $f mnt/copy/report`)
+	w.site.awaitFunctions(true)
+	w.site.shows("function dead copy", "mode 0600", "mktemp", "`chmod o+rX`", "`wakefs function retry copy`")
+
+	w.site.script("chmod o+rX mnt/copy/report")
+	w.site.ok("function", "retry", "copy")
+	w.site.ok("function", "wait")
+	wantTaken(t, "after the advice", w.centre.path("inbox/copy"), "report=text")
+}
+
 func TestDeliverRefusesPrivateFiles(t *testing.T) {
 	erp := startSFTP(t)
 	n := startNode(t)
