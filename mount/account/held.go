@@ -8,7 +8,7 @@ import (
 	"github.com/wakefs/wakefs/mount/hold"
 )
 
-// HoldID identifies the user's logins and public links in a hold.List.
+// HoldID identifies the user in a hold.List.
 func (u *User) HoldID() hold.ID { return hold.User(u.Secret) }
 
 // Holds returns the list of the held credentials, which include the users.

@@ -68,11 +68,8 @@ func (n *testNode) addGuest(name string) *guest {
 	g.s3 = n.s3Client(name, "--bucket", name)
 	g.upload = n.addLink("/" + name)
 
-	escaped := url.QueryEscape(password)
-	_, query, _ := strings.Cut(n.ok("user", "add", name), "/invitation?")
-	g.browser.want(n, "/invitation", strings.TrimSpace(query)+"&password="+escaped+"&again="+escaped, http.StatusSeeOther, "")
-	page := g.browser.want(n, "/share/"+name+"/a", "for=24h", http.StatusOK, "/public/a?link=")
-	g.public = regexp.MustCompile(`/public/a\?link=[\w.~-]+`).FindString(page)
+	g.accept(n.ok("user", "add", name))
+	g.public = g.publish()
 
 	var token string
 	token, g.token = n.addToken("--all-files")
@@ -80,7 +77,25 @@ func (n *testNode) addGuest(name string) *guest {
 	return g
 }
 
-// try uses each credential but the machine's. All must work if refusal is empty.
+// accept sets the password with the invitation that a command has printed.
+func (g *guest) accept(printed string) {
+	g.n.t.Helper()
+	escaped := url.QueryEscape(password)
+	_, query, _ := strings.Cut(printed, "/invitation?")
+	g.browser.want(g.n, "/invitation", strings.TrimSpace(query)+"&password="+escaped+"&again="+escaped, http.StatusSeeOther, "")
+}
+
+// publish returns the path of a new public link, which works.
+func (g *guest) publish() string {
+	g.n.t.Helper()
+	page := g.browser.want(g.n, "/share/"+g.name+"/a", "for=24h", http.StatusOK, "/public/a?link=")
+	link := regexp.MustCompile(`/public/a\?link=[\w-]+`).FindString(page)
+	(&balanced{t: g.n.t}).want(g.n, link, "", http.StatusOK, "text")
+	return link
+}
+
+// try uses the key, the public bucket, the upload link and the password.
+// All must work if refusal is empty.
 func (g *guest) try(refusal string) {
 	t := g.n.t
 	t.Helper()
@@ -95,8 +110,6 @@ func (g *guest) try(refusal string) {
 	want("the key", res.Status, string(res.Body))
 	status, body := download(t, "http://"+g.n.flag("--s3")+"/"+g.name+"/a")
 	want("the public bucket", status, body)
-	status, body = download(t, "http://"+g.n.flag("--web")+g.public)
-	want("the public link", status, body)
 
 	g.uploads++
 	uploaded := startUpload(t, fmt.Sprint(g.upload, "/", g.uploads)).send("text").end()
@@ -149,6 +162,7 @@ func TestRestoreHoldsAccess(t *testing.T) {
 
 			gone.try(held)
 			kept.try(held)
+			formerLogin.want(n, gone.public, "", http.StatusForbidden, "revoked")
 			if keepsTokens {
 				gone.mountIsRefused(held)
 				kept.mountIsRefused(held)
@@ -172,6 +186,9 @@ func TestRestoreHoldsAccess(t *testing.T) {
 			wantS3(t, kept.s3, http.StatusOK, "GET", "kept/a", "")
 			gone.try(held)
 
+			kept.accept(n.ok("user", "invite", "kept"))
+			kept.browser.want(n, "/download/kept/a", "", http.StatusForbidden, held)
+
 			gone.remove()
 			if keepsTokens {
 				n.ok("token", "remove", gone.token)
@@ -179,7 +196,9 @@ func TestRestoreHoldsAccess(t *testing.T) {
 			}
 			n.ok("resume", "--all")
 			formerLogin.want(n, "/download/kept/a", "", http.StatusSeeOther, "")
+			formerLogin.want(n, kept.public, "", http.StatusForbidden, "revoked")
 			kept.try("")
+			kept.publish()
 			gone.try(anyReason)
 			if keepsTokens {
 				gone.mountIsRefused("revoked")

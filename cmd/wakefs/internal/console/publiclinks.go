@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"errors"
 	"path"
 	"time"
@@ -9,11 +10,15 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/publiclink"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/userfs"
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 )
 
 // Whoever may read a file may publish it, but not unseen. Those who decide about its shares see all
 // of its public links and can revoke each. A viewer sees all too, and any other user her own.
+
+// EndPublicLinks ends all public links, after a restore or recovery.
+func EndPublicLinks(ctx context.Context, m fs.Meta) error { return publiclink.EndAll(ctx, m) }
 
 // A publicLink is a link as a page lists it.
 type publicLink struct {
@@ -29,16 +34,12 @@ type linkMaker struct {
 	isUser bool // it is the request's
 }
 
-// makerOf returns nil if the link has ended with its maker. A suspension or a hold only pauses
-// the link.
+// makerOf returns nil if the link has ended with its maker. A suspension only pauses the link.
 func (r *request) makerOf(l *publiclink.Link, subject string) (*linkMaker, error) {
 	token := l.Token()
 	signer, err := r.signerOf(token, subject)
 	if errors.Is(err, errLinkOver) {
-		return r.pausedMaker(l, subject, "suspended")
-	}
-	if errors.Is(err, errHeld) {
-		return r.pausedMaker(l, subject, "held")
+		return r.suspendedMaker(l, subject)
 	}
 	if err != nil {
 		return nil, err
@@ -53,8 +54,8 @@ func (r *request) makerOf(l *publiclink.Link, subject string) (*linkMaker, error
 	return maker, nil
 }
 
-// pausedMaker is makerOf for a link that does not work at present.
-func (r *request) pausedMaker(l *publiclink.Link, subject, state string) (*linkMaker, error) {
+// suspendedMaker is makerOf for a link that does not work at present.
+func (r *request) suspendedMaker(l *publiclink.Link, subject string) (*linkMaker, error) {
 	token := l.Token()
 	ctx, cancel := r.s.withMetaTimeout(r.Context())
 	defer cancel()
@@ -63,13 +64,13 @@ func (r *request) pausedMaker(l *publiclink.Link, subject, state string) (*linkM
 		return nil, err
 	}
 	if u := users.Named(token.Signer); u != nil && u.HasLinked(token, subject) {
-		return &linkMaker{name: u.Name + ", who is " + state}, nil
+		return &linkMaker{name: u.Name + ", who is suspended"}, nil
 	}
 
 	keys, err := r.s.o.Keys.List(ctx)
 	for _, k := range keys {
 		if k.ID == token.Signer {
-			return &linkMaker{name: "the " + state + " key " + k.Name}, nil
+			return &linkMaker{name: "the suspended key " + k.Name}, nil
 		}
 	}
 	return nil, err

@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/http"
 	"path"
 	"slices"
@@ -170,9 +169,6 @@ func sharedFile(r *request) (reply, error) {
 		f, err = open()
 		return err
 	})
-	if errors.Is(err, errHeld) {
-		return nil, errHeld
-	}
 	if status := statusOf(err); err != nil && status < http.StatusInternalServerError {
 		return nil, errLinkOver
 	} else if err != nil {

@@ -24,7 +24,7 @@ func (n *Node) credentials(ctx context.Context) (list []api.Credential, err erro
 		return nil, err
 	}
 	for _, u := range d.Users {
-		add(u.HoldID(), "user:"+u.Name, "logins and public links of this %s", u.Role)
+		add(u.HoldID(), "user:"+u.Name, "logs in, as %s", u.Role)
 	}
 
 	keys, err := n.s3.keys.List(ctx)

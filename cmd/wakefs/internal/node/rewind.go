@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/console"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/trust"
@@ -71,6 +72,9 @@ func (n *Node) holdCredentials(ctx context.Context) error {
 		return err
 	}
 	n.log.Warn("access is held after the restore or recovery; see `wakefs resume`", "credentials", len(ids))
+	if err := console.EndPublicLinks(ctx, n.session); err != nil {
+		return err
+	}
 	return n.users.EndAfterRewind(ctx)
 }
 

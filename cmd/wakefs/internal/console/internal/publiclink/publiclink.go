@@ -36,6 +36,23 @@ type Link struct {
 	Created   time.Time `json:"created"`
 	Digest    string    `json:"digest"` // of the secret and the name in the address
 	Dir       fs.Ino    `json:"dir"`    // in which the maker has found the file
+	// Rewind is the value of rewindNote when the link was made.
+	Rewind string `json:"rewind,omitempty"`
+}
+
+// rewindNote has a random text, which each restore or recovery replaces.
+const rewindNote = "public links since"
+
+// EndAll ends all links, after a restore or recovery. No administrator can know which of them the
+// users had revoked in the meantime.
+func EndAll(ctx context.Context, m fs.Meta) error {
+	old, err := m.Note(ctx, rewindNote)
+	if err != nil {
+		return err
+	}
+	put := &fs.PutNote{Name: rewindNote, Old: old, Value: []byte(rand.Text())}
+	_, err = m.Propose(ctx, &fs.Tx{Ops: []fs.Op{put}}, fs.Committed)
+	return err
 }
 
 // Token returns the maker's token.
@@ -47,7 +64,7 @@ type File struct {
 	Name     string
 }
 
-// Links are the links of one file that have not expired, oldest first.
+// Links are the links of one file that have not expired or ended in EndAll, oldest first.
 type Links struct {
 	List   []Link
 	anchor *anchor.Anchor
@@ -61,11 +78,18 @@ func Of(ctx context.Context, m fs.Meta, file fs.Ino) (*Links, error) {
 	}
 
 	ls := &Links{anchor: a}
-	if len(a.Data) > 0 {
-		err = json.Unmarshal(a.Data, &ls.List)
+	if len(a.Data) == 0 {
+		return ls, nil
 	}
-	ls.List = slices.DeleteFunc(ls.List, func(l Link) bool { return l.Token().Expired() })
-	return ls, err
+	if err := json.Unmarshal(a.Data, &ls.List); err != nil {
+		return nil, err
+	}
+	rewind, err := m.Note(ctx, rewindNote)
+	if err != nil {
+		return nil, err
+	}
+	ls.List = slices.DeleteFunc(ls.List, func(l Link) bool { return l.Token().Expired() || l.Rewind != string(rewind) })
+	return ls, nil
 }
 
 // Subject returns what the tokens of the links are signed for. It is not a path.
@@ -87,7 +111,14 @@ func (ls *Links) Add(f File, maker account.Token) (key string, err error) {
 }
 
 // Store stores the list. KindConflict if the links or the file's name have changed since Of.
-func (ls *Links) Store(ctx context.Context, m fs.Meta, f File) (err error) {
+func (ls *Links) Store(ctx context.Context, m fs.Meta, f File) error {
+	rewind, err := m.Note(ctx, rewindNote)
+	if err != nil {
+		return err
+	}
+	for i := range ls.List {
+		ls.List[i].Rewind = string(rewind)
+	}
 	if ls.anchor.Data, err = json.Marshal(ls.List); err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ import (
 
 // HeldAdvice tells the operator what the first start with older metadata stops.
 const HeldAdvice = "users, keys, tokens, upload links and public buckets will be held, since you may have removed\n" +
-	"  some later: after the start, see `wakefs resume`\n" +
+	"  some later: after the start, see `wakefs resume`; logins, invitations and public links end\n" +
 	"functions that use the network will be disabled, since they would repeat their requests: give any\n" +
 	"  installation of send a new Prefix, check `wakefs function list`, and run `wakefs function enable`\n"
 
