@@ -255,6 +255,7 @@ func TestOffsiteFormats(t *testing.T) {
 		n := b.restore("1")
 		n.flags = append(n.flags, "--s3", testkit.Addr(t))
 		n.start()
+		n.ok("resume", "--all")
 		want.compareFiles(t, n)
 		want.compareTriggers(t, n)
 		want.compareQuotas(t, n)

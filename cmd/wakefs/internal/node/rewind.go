@@ -12,9 +12,9 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// After a restore or recovery, the metadata lacks the latest changes. So it may have credentials that
-// were removed, and events whose requests were made. Even a recovery that has lost nothing cannot
-// know that, because the voters that could tell are gone.
+// After a restore or recovery, the metadata lacks the latest changes. So it may have credentials
+// that were removed, and events whose requests were made. Even a recovery that has lost nothing
+// cannot know that, because the voters that could tell are gone.
 
 // holdTokens is the part of holdAfterRewind that must come before the member list is in use, since
 // machines are served from then on. At every start, it lets that list follow the holds.

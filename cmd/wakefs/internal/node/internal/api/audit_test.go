@@ -10,7 +10,7 @@ import (
 // unlogged are the calls that change nothing, or that a node makes for a call that it has logged.
 var unlogged = strings.Fields(`
 	backup census disk.list disk.need disk.paths disk.row disk.show explain function.run
-	grant.changed grant.compare grant.list grant.plan trigger.saved
+	grant.changed grant.compare grant.list grant.plan held.list trigger.saved
 	history history.forgettable link.list meta.digest meta.resync meta.verify mount.list node.erase
 	node.list offsite.fetch offsite.status offsite.sync s3.key.list secret.list snapshot.list
 	status token.list traffic trigger.accounts trigger.activity trigger.applied trigger.dead

@@ -64,15 +64,16 @@ type Parts struct {
 	// LookForImages is imagekeeper.Keeper.Look.
 	LookForImages func(context.Context)
 
-	S3Keys      *accesskey.Ring
-	Credentials func(context.Context) ([]Credential, error) // all that can be held
-	S3Endpoint  string                                      // at which the node accepts keys; may be empty
-	S3LacksTLS  bool                                        // it refuses keys from other machines
-	Console     Console                                     // nil if it serves none
-	ConsoleURL  string
-	HandOver    func(context.Context, fs.Cred) error // see console.HandOverUploads
-	Users       *account.Store
-	Links       UploadLinks
+	S3Keys     *accesskey.Ring
+	S3Endpoint string  // where the node accepts keys, if at all
+	S3LacksTLS bool    // it refuses keys from other machines
+	Console    Console // nil if it serves none
+	ConsoleURL string
+	HandOver   func(context.Context, fs.Cred) error // see console.HandOverUploads
+	Users      *account.Store
+	Links      UploadLinks
+	// Credentials returns all that can be held.
+	Credentials func(context.Context) ([]Credential, error)
 
 	Clock func() int64 // ns since the Unix epoch
 	Log   *slog.Logger
