@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"errors"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -165,6 +166,15 @@ func (c *serverConn) role() Role {
 	return c.peer.Role()
 }
 
+// opHeld is the operation of the errors that a Held peer gets.
+const opHeld = "admit machine"
+
+// IsHeld reports whether a node has responded with KindUnavailable, because this machine is Held.
+func IsHeld(err error) bool {
+	e, ok := errors.AsType[*fs.Error](err)
+	return ok && (e.Op == opHeld || IsHeld(e.Err))
+}
+
 // refuse returns the error for a call that the role may not make.
 func (role Role) refuse(op string) error {
 	switch role {
@@ -175,8 +185,8 @@ func (role Role) refuse(op string) error {
 	case Suspended:
 		return fs.Errorf(op, fs.KindPermission, "",
 			"this machine has no access while its token's user is suspended; an administrator can run `wakefs user resume`")
-	case Held:
-		return fs.Errorf(op, fs.KindPermission, "", "this machine's access is held since the file system was "+
+	case Held: // for a running mount the outage goes on, so that it keeps its buffered writes
+		return fs.Errorf(opHeld, fs.KindUnavailable, "", "this machine's access is held since the file system was "+
 			"restored or recovered; an administrator can run `wakefs resume`")
 	case FolderMount:
 		return fs.Errorf(op, fs.KindPermission, "", "this machine's token is for one folder, and does not allow that")

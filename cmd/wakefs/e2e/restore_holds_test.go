@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -10,8 +9,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/mount/s3/s3test"
@@ -127,7 +124,10 @@ func (g *guest) try(refusal string) {
 
 func (g *guest) mountIsRefused(refusal string) {
 	g.n.t.Helper()
-	g.n.says(exitFailed, append([]string{"mount", g.n.listen(), g.machine.mnt}, g.machine.flags...), refusal)
+	_, said, code := g.n.run(append([]string{"mount", g.n.listen(), g.machine.mnt}, g.machine.flags...)...)
+	if code == exitOK || !strings.Contains(said, refusal) || strings.Contains(said, "no node responds") {
+		g.n.t.Errorf("the mount of %s exits with %d, and should say %q: %s", g.name, code, refusal, said)
+	}
 }
 
 func (g *guest) remove() {
@@ -234,20 +234,23 @@ func TestHoldInACluster(t *testing.T) {
 	b.flags = append(b.flags, "--join", at, "--token", forNode)
 	b.start()
 	wantS3(t, key, http.StatusForbidden, "GET", "photos/a", "")
-	m.eventually("the machine is refused", func() error {
-		err := os.WriteFile(m.path("photos/early"), nil, 0o644)
-		if err == nil {
-			t.Fatal("the held machine can write")
+	written := make(chan error, 1)
+	go func() { written <- os.WriteFile(m.path("photos/b"), []byte("more"), 0o644) }()
+	for _, addr := range []string{at, b.listen()} {
+		_, said, code := a.run(append([]string{"cp", "wakefs:/photos/a", t.TempDir(), "--node", addr}, m.flags...)...)
+		if code == exitOK || !strings.Contains(said, "wakefs resume") || strings.Contains(said, "no node responds") {
+			t.Errorf("cp on the held machine exits with %d: %s", code, said)
 		}
-		if !errors.Is(err, unix.EPERM) {
-			return err
-		}
-		return nil
-	})
+	}
+	select {
+	case err := <-written:
+		t.Fatalf("a writer on the held machine should wait, but gets %v", err)
+	default:
+	}
 
 	a.ok("resume", "--all")
 	wantS3(t, key, http.StatusOK, "GET", "photos/a", "")
-	m.eventually("the machine writes again", func() error { return os.WriteFile(m.path("photos/b"), []byte("more"), 0o644) })
+	succeed(t, <-written)
 	a.expect("photos/b", "more")
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/wakefs/wakefs/fs/funcapi"
 	"github.com/wakefs/wakefs/fs/node"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/wire"
 )
 
 // inside is the prefix of paths in wakefs.
@@ -123,7 +124,7 @@ func (c *copyJob) run(ctx context.Context, cfg node.AttachConfig, sources []stri
 		c.modes = append(c.modes, c.modeOf(s, dst, len(sources) == 1))
 	}
 	a, err := node.Attach(ctx, cfg, slog.New(slog.NewTextHandler(c.errs, &slog.HandlerOptions{Level: slog.LevelWarn})))
-	if isUnavailable(err) {
+	if isUnavailable(err) && !wire.IsHeld(err) {
 		return &exitError{exitNoNode, fmt.Errorf("no node responds at %s: %w", cfg.Addr, err)}
 	}
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/mount"
 )
 
@@ -143,7 +144,7 @@ func attach(ctx context.Context, cfg node.AttachConfig, wait time.Duration, out 
 	if err != nil {
 		undo()
 	}
-	if isUnavailable(err) {
+	if isUnavailable(err) && !wire.IsHeld(err) {
 		return &exitError{
 			exitNoNode, fmt.Errorf("no node responds at %s: is it running there, with --listen? (%w)", cfg.Addr, err),
 		}
