@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"errors"
 	"path"
 	"time"
@@ -9,11 +10,15 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/publiclink"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/console/internal/userfs"
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 )
 
 // Whoever may read a file may publish it, but not unseen. Those who decide about its shares see all
 // of its public links and can revoke each. A viewer sees all too, and any other user her own.
+
+// EndPublicLinks ends all public links, after a restore or recovery.
+func EndPublicLinks(ctx context.Context, m fs.Meta) error { return publiclink.EndAll(ctx, m) }
 
 // A publicLink is a link as a page lists it.
 type publicLink struct {

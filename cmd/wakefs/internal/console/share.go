@@ -99,7 +99,7 @@ func (r *request) signLink(p, subject string, life time.Duration) (token account
 	default:
 		k, err := r.s.o.Keys.Signer(r.Context(), accesskey.ShareKey)
 		if err != nil {
-			return token, err
+			return token, explainHold(err)
 		}
 		token = account.Sign(k.ID, k.Secret, keyLinkPurpose(subject), life)
 	}

@@ -103,10 +103,11 @@ func (n *Node) markStarted() {
 		Files: n.front.Files(), Servers: n.servers, Janitor: n.janitor.Load(), Scrubber: n.scrubber, Repair: &n.repair,
 		Functions: &n.functions, User: n.user(), Output: n.output, Sandbox: n.pool.Layers, Programs: n.programStatus,
 		LookForImages: n.images.Look,
-		S3Keys:        n.s3.keys, S3Endpoint: n.s3.url, Console: n.web.links, Clock: n.clock, Log: n.log,
+		S3Keys:        n.s3.keys, S3Endpoint: n.s3URLForKeys(), S3LacksTLS: n.lacksS3TLS(),
+		Console: n.web.links, Clock: n.clock, Log: n.log,
 		ConsoleURL: n.web.url, Users: n.users, Links: n.uploadLinks(),
-		HandOver: n.handOverUploads,
-		Grants:   n.grants, Offsite: n.offsite, Local: n.localFacts, SpareMemory: n.cfg.txMemory(), StopWaits: n.stopWaits,
+		HandOver: n.handOverUploads, Credentials: n.credentials,
+		Grants: n.grants, Offsite: n.offsite, Local: n.localFacts, SpareMemory: n.cfg.txMemory(), StopWaits: n.stopWaits,
 		Disks: api.DiskParts{Manager: n.diskManager, Copier: n.copier},
 	})
 	n.startDiskManager()
