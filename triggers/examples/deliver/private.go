@@ -33,16 +33,17 @@ func (c *call) checkPrivate(e wake.Event) error {
 			isOpen = errors.Is(err, wake.ErrNoXattr) // with an ACL, those bits are only its mask
 		}
 		if !isOpen {
-			return c.refusePrivate(e, name)
+			return c.refusePrivate(e, name, info.Mode())
 		}
 		need = 0o1
 	}
 	return nil
 }
 
-func (c *call) refusePrivate(e wake.Event, name string) error {
-	err := fmt.Errorf("%q is private, and others could read it at the server; "+
-		"open it with chmod, or set Private=send, and then retry", name)
+func (c *call) refusePrivate(e wake.Event, name string, mode fs.FileMode) error {
+	err := fmt.Errorf("%q is private (mode %04o; mktemp makes such files too), and others could read it at the server; "+
+		"run `chmod o+rX` on it, or to send all private files, `wakefs function set %s Private=send`; "+
+		"then run `wakefs function retry %[3]s`", name, uint32(mode.Perm()), c.Trigger())
 	if c.Now().Sub(e.Time) < time.Second { // install(1) sets the mode only after the close
 		return wake.RetryAfter(time.Second, err)
 	}
