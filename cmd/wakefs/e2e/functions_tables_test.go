@@ -117,13 +117,17 @@ func TestStateCarriesNoPrivateTextIntoAResult(t *testing.T) {
 		"total":   `cat sum >"$2/$(basename "$1")"; echo $(($(cat sum) + $(wc -c <"$1"))) >sum`,
 		"senders": `cat list >"$2/$(basename "$1")"; echo "$(cat "$1")@example.org" >>list`,
 		"count":   `n=$(($(cat counter || echo 0) + 1)); echo $n >counter; cat counter "$1" >"$2/$(basename "$1")"`,
+		"number":  `n=$(($(cat counter || echo 0) + 1)); echo $n >counter; cp "$1" "$2/invoice-$n"`,
+		"index":   `touch names; sha256sum "$1" >>names; cp names "$2/index-$(wc -l <names)"`,
 	})
 	n.eachThenWait("umask 077; echo salary >in/a; chown 1001 in/a", "echo lunch >in/b")
 	n.expect("changes/b", "salary\nlunch\n")
 	n.expect("total/b", "7\n")
 	n.expect("senders/b", "salary@example.org\n")
 	n.expect("count/b", "2\nlunch\n")
-	n.wantReaders(1002, "count/b seen/b", "seen/a changes/a changes/b count/a total/b senders/b")
+	n.wantReaders(1002, "count/b seen/b number/invoice-2",
+		"seen/a changes/a changes/b count/a total/b senders/b number/invoice-1 index/index-2")
+	n.shows("function logs total", `"/total/b" is closed`, "dot")
 }
 
 func TestExportOfTableInStateGainsNoReader(t *testing.T) {

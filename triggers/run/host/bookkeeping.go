@@ -37,6 +37,7 @@ var (
 type bookkeeping struct {
 	counters []uint64
 	names    map[string]int // how often each occurs
+	isList   bool           // it has names or checksums
 }
 
 // readBookkeeping returns nil if a file has anything else.
@@ -97,6 +98,7 @@ func (b *bookkeeping) add(value string) bool {
 		return len(b.counters) <= maxCounters
 	}
 
+	b.isList = b.isList || value != ""
 	if match := checksumLine.FindStringSubmatch(value); match != nil {
 		value = match[1]
 	} else if value != "" && !fileName.MatchString(value) {
@@ -107,6 +109,9 @@ func (b *bookkeeping) add(value string) bool {
 	}
 	return true
 }
+
+// isCounter reports whether a content has nothing but counters.
+func (b *bookkeeping) isCounter() bool { return len(b.counters) > 0 && !b.isList }
 
 // isProven reports whether the call has shown that what it has read at a path is bookkeeping. read
 // may be nil.

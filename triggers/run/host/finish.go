@@ -171,6 +171,14 @@ func (h *Host) confine(out *output) error {
 
 // explainClosing returns the Remark for an output that loses readers, or "" if that is as expected.
 func (h *Host) explainClosing(out *output, bystander string) string {
+	if h.inState(bystander) {
+		advice := "write the result with WriteFileFrom"
+		if h.inProgramState(bystander) {
+			advice = "give that file a name that begins with a dot, there and in the script"
+		}
+		return fmt.Sprintf("%q is closed to users who cannot read the earlier files that have gone into %q; "+
+			"if that has nothing private, %s", out.name(), bystander, advice)
+	}
 	if bystander != "" {
 		return fmt.Sprintf("%q is closed to users who cannot read %q, which the call has read; to open it, %s",
 			out.name(), bystander, h.advisePublishing(out))

@@ -24,9 +24,9 @@ type outputs struct {
 	moves     []move          // of the files that keep their content
 	replaced  []fs.Ino        // by finish, with copies
 	leftOut   map[fs.Ino]bool // see LeaveOutAppends
-	// finish sets these two; see sourcesFromState.
-	tableSources, stateSources closedFiles
-	remark                     string // see Remark
+	// finish sets these three; see sourcesFromState.
+	tableSources, exportSources, stateSources closedFiles
+	remark                                    string // see Remark
 }
 
 // A move is the rename of a regular file.

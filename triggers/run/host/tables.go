@@ -13,8 +13,8 @@ import (
 // The permissions of the state itself limit no result. But a file there may have the text of
 // earlier inputs, as a table or a copy of the previous delivery has. So such a file remembers the
 // closed files that have gone into it, and these limit the results of each call that reads it. A
-// counter or a list of handled files (bookkeeping.go) does not close the results that are named
-// after the call's files, or one private file would close them to all later senders.
+// list of handled files (bookkeeping.go) does not close the results that are named after the call's
+// files, and a counter closes none, or one private file would close them to all later senders.
 
 // sourcesXattr has the origins that have gone into a file of the state.
 const sourcesXattr = "user.wakefs.sources"
@@ -71,6 +71,9 @@ func (h *Host) readSourcesOfState() error {
 			if isTable {
 				h.outputs.tableSources.add(o, name, false)
 			}
+			if isTable || !t.bookkeeping.isCounter() {
+				h.outputs.exportSources.add(o, name, false)
+			}
 		}
 	}
 	return nil
@@ -92,7 +95,7 @@ func (h *Host) sourcesFromState(out *output) closedFiles {
 	switch {
 	case len(h.outputs.stateSources.origins) == 0 || out.isNamed && len(out.programs) == 0:
 	case slices.ContainsFunc(out.paths, isExport):
-		return h.outputs.stateSources
+		return h.outputs.exportSources
 	case slices.ContainsFunc(out.paths, isResult):
 		return h.outputs.tableSources
 	}
