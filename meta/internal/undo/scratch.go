@@ -19,14 +19,20 @@ type Disk interface {
 // scratchMemory is the kv.Overlay.Size at which a scratch moves its changes to the disk.
 const scratchMemory = 4 << 20
 
+// lookupMemory bounds the bytes of the lookups that a scratch remembers. The undo of a deletion
+// makes twelve lookups of seven keys, two of which are the same for all files. Together with
+// hasChanges, this saves a fifth of the CPU time of a large dry run.
+const lookupMemory = 64 << 10
+
 // The first byte of a value on the disk.
 const (
 	markDeleted = iota
 	markSet
 )
 
-// A scratch is a kv.View with any amount of changes on top of a base, in bounded memory. A write
-// that fails is noted in the Stage, and makes all later reads fail.
+// A scratch is a kv.View with any amount of changes on top of a base, in bounded memory. The base
+// must not change meanwhile. A write that fails is noted in the Stage, and makes all later reads
+// fail.
 type scratch struct {
 	recent *kv.Overlay // on top of older
 	older  spilled
@@ -38,11 +44,19 @@ type spilled struct {
 	base   kv.Reader
 	db     *kv.Pebble // nil while there are none
 	remove func() error
+
+	lookups     map[string]lookup // the last results of Get
+	lookupBytes int
+}
+
+type lookup struct {
+	value []byte
+	found bool
 }
 
 // newScratch returns a scratch, which the caller must close.
 func (st *Stage) newScratch(base kv.Reader) *scratch {
-	s := &scratch{older: spilled{stage: st, base: base}}
+	s := &scratch{older: spilled{stage: st, base: base, lookups: map[string]lookup{}}}
 	s.recent = kv.NewOverlay(&s.older)
 	return s
 }
@@ -103,6 +117,7 @@ func (s *spilled) add(changes *kv.Overlay) (err error) {
 		}
 	}
 
+	s.forgetLookups()
 	batch := s.db.NewBatch()
 	var marked []byte
 	changes.Changes(func(k, v []byte, deleted bool) bool {
@@ -125,7 +140,29 @@ func (s *spilled) changes(lo, hi []byte, reverse bool) iter.Seq2[[]byte, []byte]
 	}
 }
 
+func (s *spilled) forgetLookups() {
+	clear(s.lookups)
+	s.lookupBytes = 0
+}
+
 func (s *spilled) Get(key []byte) ([]byte, bool, error) {
+	if last, ok := s.lookups[string(key)]; ok {
+		return last.value, last.found, s.stage.failure
+	}
+
+	value, found, err := s.lookUp(key)
+	if err != nil {
+		return nil, false, err
+	}
+	if s.lookupBytes > lookupMemory {
+		s.forgetLookups()
+	}
+	s.lookups[string(key)] = lookup{value, found}
+	s.lookupBytes += len(key) + len(value)
+	return value, found, nil
+}
+
+func (s *spilled) lookUp(key []byte) ([]byte, bool, error) {
 	if s.db != nil {
 		v, ok, err := s.db.Get(key)
 		s.stage.note(err)
@@ -139,8 +176,16 @@ func (s *spilled) Get(key []byte) ([]byte, bool, error) {
 	return s.base.Get(key)
 }
 
+// hasChanges reports whether the disk has a key in [lo, hi).
+func (s *spilled) hasChanges(lo, hi []byte) bool {
+	for range s.changes(lo, hi, false) {
+		return true
+	}
+	return false
+}
+
 func (s *spilled) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) error {
-	if s.db == nil {
+	if !s.hasChanges(lo, hi) { // as for most scans; the coroutine below has to grow a new stack
 		return cmp.Or(s.stage.failure, s.base.Scan(lo, hi, reverse, fn))
 	}
 

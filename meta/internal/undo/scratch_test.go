@@ -92,3 +92,42 @@ func TestRehearsalOnFailingDisk(t *testing.T) {
 		w.has("/d/ /in=1")
 	}
 }
+
+// countedReader counts the lookups in a store, its scans, and the keys that those visit.
+type countedReader struct {
+	kv.Reader
+	reads int
+}
+
+func (r *countedReader) Get(key []byte) ([]byte, bool, error) {
+	r.reads++
+	return r.Reader.Get(key)
+}
+
+func (r *countedReader) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) error {
+	r.reads++
+	return r.Reader.Scan(lo, hi, reverse, func(k, v []byte) bool {
+		r.reads++
+		return fn(k, v)
+	})
+}
+
+func TestDryRunReadsInProportion(t *testing.T) {
+	const readsPerFile = 10
+	for _, files := range []int{100, 1000} {
+		w := newWorld(t)
+		w.program("mkdir /d")
+		for i := range files {
+			w.program(fmt.Sprintf("write /d/%d x; rm /d/%[1]d", i))
+		}
+		w.stage = Stage{Disk: new(memDisk), memory: 64 << 10}
+
+		r := &countedReader{Reader: w.frozen()}
+		p, err := DryRun(t.Context(), r, Request{Path: "/d"}, w.Stage(), func(Progress, *Outcome) error { return nil })
+		w.must(err)
+		expect(t, "undone", p.Undone, uint64(files))
+		if r.reads > readsPerFile*files {
+			t.Errorf("%d reads for %d deletions", r.reads, files)
+		}
+	}
+}
