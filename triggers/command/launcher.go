@@ -61,6 +61,8 @@ type Call struct {
 	Meter  Meter
 	Lock   sync.Locker // held while Host or Meter is used
 	Limits Limits
+	// Changed, unless it is nil, is called when a sample has found another CPU time or memory use.
+	Changed func()
 	// Version identifies the function and its version. If it is empty, the sandbox is a new one.
 	Version string
 	// Dial connects to one of Spec.TCP. It is called by several goroutines, without Lock.
@@ -190,7 +192,10 @@ func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*P
 
 func newProcess(j *sandboxinit.Job, spec *Spec, call Call) *Process {
 	j.Memory = call.Limits.Memory
-	return &Process{job: j, limits: call.Limits, scratchLimit: spec.Scratch, done: make(chan struct{}), endTurn: func() {}}
+	return &Process{
+		job: j, limits: call.Limits, changed: call.Changed, scratchLimit: spec.Scratch,
+		done: make(chan struct{}), endTurn: func() {},
+	}
 }
 
 // launch runs the job in the process's sandbox.

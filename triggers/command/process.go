@@ -22,6 +22,7 @@ type Process struct {
 	kept    *Kept // nil if the sandbox ends with the program
 	job     *sandboxinit.Job
 	limits  Limits
+	changed func() // see Call
 	view    *view
 	streams streams
 	relay   *relay
@@ -337,6 +338,11 @@ func (p *Process) publish(u Usage) {
 	p.checkTasks(u.tasks)
 
 	p.mu.Lock()
-	defer p.mu.Unlock()
+	hasChanged := u.CPU != p.usage.CPU || u.Memory != p.usage.Memory
 	p.usage = u
+	p.mu.Unlock()
+
+	if hasChanged && p.changed != nil {
+		p.changed()
+	}
 }

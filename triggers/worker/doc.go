@@ -22,7 +22,8 @@
 //     has /dev/urandom, so its filter lets it open files, for reading only.
 //
 // The node polls CPU time, wall time and memory every 10 ms, and counts bytes and operations on
-// every call. RLIMIT_DATA also limits memory, so that a huge allocation fails at once.
+// every call. It polls less often while all calls sleep far from their limits. RLIMIT_DATA also
+// limits memory, so that a huge allocation fails at once.
 //
 // # Locks
 //

@@ -189,6 +189,7 @@ func textOf(err error) string {
 type programs struct {
 	launcher *launcher
 	left     func() command.Limits // returns what the worker has left of the budget
+	changed  func()                // see command.Call
 	failed   bool                  // the last one has; only for the invocation's goroutine
 
 	mu      sync.Mutex // a leaf lock
@@ -197,7 +198,7 @@ type programs struct {
 }
 
 func (ps *programs) start(spec *command.Spec, call command.Call) error {
-	call.Limits = ps.left()
+	call.Limits, call.Changed = ps.left(), ps.changed
 	call.Limits.CPU -= ps.usage().CPU
 	p, err := ps.launcher.Start(spec, call)
 	ps.mu.Lock()

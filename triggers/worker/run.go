@@ -73,6 +73,7 @@ func (r *run) doWatched(ctx context.Context, watch *watched) (Outcome, error) {
 	}
 	programs := &r.server.programs
 	programs.launcher, programs.left = r.pool.launcher.Load(), r.left
+	programs.changed = r.pool.monitor.endRest
 	r.server.work = r.server.newWorkFolder(programs.launcher.Policy.Scratch)
 	watch.programs, watch.workMemory = programs, r.server.work.memory
 	watch.started, watch.polled = r.started, r.started
