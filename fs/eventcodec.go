@@ -1,5 +1,7 @@
 package fs
 
+import "unique"
+
 // The encoding of events, invocations and triggers: framed records, see codec.go.
 
 // Append encodes the Event as a framed record.
@@ -187,19 +189,23 @@ func (m *Match) Decode(d *Decoder) {
 	if n := r.Count(); n > 0 {
 		m.Not = make([]string, n)
 		for i := range m.Not {
-			m.Not[i] = r.String()
+			m.Not[i] = sharedString(&r)
 		}
 	}
 	if len(r.B) > 0 {
 		m.Temporary = int(r.Int())
-		m.Doubtful = r.String()
-		m.Guessed = r.String()
+		m.Doubtful = sharedString(&r)
+		m.Guessed = sharedString(&r)
 		for range r.Count() {
 			m.Needs = append(m.Needs, r.String())
 		}
 	}
 	d.join(&r)
 }
+
+// sharedString reads a string without copying it again and again. Most functions have the same long
+// globs for temporary names.
+func sharedString(d *Decoder) string { return unique.Make(string(d.Bytes())).Value() }
 
 // Append encodes the Budget as a framed record.
 func (g *Budget) Append(b []byte) []byte {

@@ -23,9 +23,12 @@ type Stray struct {
 	Dismissed bool // by a person
 }
 
+// StrayNotes is the prefix of the notes of all strays.
+const StrayNotes = "stray/"
+
 // StrayNote names the note of a Stray. path is that of the file, or of the folder that it has come
 // into. With an empty path, it is the prefix of all such notes of the trigger.
-func StrayNote(trigger, path string) string { return "stray/" + trigger + "/" + path }
+func StrayNote(trigger, path string) string { return StrayNotes + trigger + "/" + path }
 
 // Append encodes the Stray as a framed record.
 func (s *Stray) Append(b []byte) []byte {

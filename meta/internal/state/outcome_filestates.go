@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -38,34 +39,49 @@ type audited struct {
 	hasStrays bool
 }
 
-// auditedFunctions returns the live triggers that keep selects.
-func auditedFunctions(r kv.Reader, keep func(*fs.Trigger) bool) (list []audited, err error) {
-	triggers, err := Triggers(r)
+// auditedFunctions returns the live triggers that keep selects. keep does not get their Stats.
+func auditedFunctions(r kv.Reader, keep func(*fs.Trigger) bool) ([]audited, error) {
+	triggers, err := registrations(r)
+	if err != nil {
+		return nil, err
+	}
+	triggers = slices.DeleteFunc(triggers, func(tr fs.Trigger) bool { return tr.Version == "" || !keep(&tr) })
+
+	ledgers := make(map[string]ledger, len(triggers))
+	if err := eachStats(r, func(s *stats) { ledgers[s.name] = s.ledger }); err != nil {
+		return nil, err
+	}
+	withStrays, err := triggersWithStrays(r)
 	if err != nil {
 		return nil, err
 	}
 
+	list := make([]audited, len(triggers))
 	for i := range triggers {
-		tr := &triggers[i]
-		if tr.Version == "" || !keep(tr) {
-			continue
-		}
-		var s stats
-		if _, err := load(r, keyString(nil, tagStats, tr.Name), s.decode); err != nil {
-			return nil, err
-		}
-		f := audited{subscriber: subscriberOf(tr), ledger: s.ledger}
-		if f.hasUnits {
-			if err := scanNotesFrom(r, fs.StrayNote(tr.Name, ""), func(_, _ []byte) (bool, error) {
-				f.hasStrays = true
-				return false, nil
-			}); err != nil {
-				return nil, err
-			}
-		}
-		list = append(list, f)
+		f, name := &list[i], triggers[i].Name
+		f.subscriber, f.ledger = subscriberOf(&triggers[i]), ledgers[name]
+		f.hasStrays = f.hasUnits && withStrays[name]
 	}
 	return list, nil
+}
+
+// triggersWithStrays returns the names of the triggers that have a note of a stray. It reads one
+// note of each.
+func triggersWithStrays(r kv.Reader) (map[string]bool, error) {
+	names := map[string]bool{}
+	prefix := NoteKey(fs.StrayNotes)
+	for from := prefix; ; {
+		name, found := "", false
+		err := scan(r, from, notesEnd(fs.StrayNotes), false, func(k, _ []byte) (bool, error) {
+			name, _, found = strings.Cut(string(k[len(prefix):]), "/")
+			return !found, nil
+		})
+		if err != nil || !found {
+			return names, err
+		}
+		names[name] = true
+		from = notesEnd(fs.StrayNote(name, ""))
+	}
 }
 
 // selects reports whether a rule selects a file or a quiet folder at a path.

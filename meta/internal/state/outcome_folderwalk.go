@@ -1,6 +1,7 @@
 package state
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -39,7 +40,8 @@ func OutcomesIn(r kv.Reader, queue *QueueIndex, q *FolderQuery, visit func(*fs.O
 		return wrapErr("files", q.Folder, err)
 	}
 
-	w := folderWalk{judge: judge{r, queue}, q: q, functions: functions, visit: visit}
+	w := newFolderWalk(judge{r, queue}, q, functions)
+	w.visit = visit
 	if !q.Heads || q.Names == nil {
 		return wrapErr("files", q.Folder, w.run())
 	}
@@ -57,13 +59,35 @@ type folderWalk struct {
 	q         *FolderQuery
 	functions []audited
 	visit     func(*fs.Outcome) error
+
+	// These have indexes of functions. A file is judged only for the functions that can have a
+	// state for it, since a large site has a thousand others.
+	byName     map[string]int
+	byLedger   map[ledgerID][]int
+	withStrays []int
+}
+
+func newFolderWalk(j judge, q *FolderQuery, functions []audited) folderWalk {
+	w := folderWalk{
+		judge: j, q: q, functions: functions,
+		byName: make(map[string]int, len(functions)), byLedger: make(map[ledgerID][]int, len(functions)),
+	}
+	for i := range functions {
+		f := &functions[i]
+		w.byName[f.name] = i
+		w.byLedger[f.id] = append(w.byLedger[f.id], i)
+		if f.hasStrays {
+			w.withStrays = append(w.withStrays, i)
+		}
+	}
+	return w
 }
 
 // A walkedFolder is a folder that the reader may enter.
 type walkedFolder struct {
 	n      *inode
 	path   string
-	places []place // as each function sees it
+	places map[int]*place // as those functions see it that may select something below it
 }
 
 func (w *folderWalk) run() error {
@@ -143,15 +167,22 @@ func (w *folderWalk) enterFolder(parent *walkedFolder, ino fs.Ino, path string) 
 		return nil, err
 	}
 
-	dir := &walkedFolder{n: n, path: path, places: make([]place, len(w.functions))}
-	for i := range dir.places {
+	dir := &walkedFolder{n: n, path: path, places: map[int]*place{}}
+	for i := range w.functions {
 		var above *place
 		if parent != nil {
-			above = &parent.places[i]
+			above = parent.places[i]
 		}
-		if dir.places[i], err = w.enter(&w.functions[i], above, n, path); err != nil {
+		isReached := parent == nil || above != nil
+		if !isReached || !w.functions[i].maySelectBelow(path) {
+			continue
+		}
+
+		at, err := w.enter(&w.functions[i], above, n, path)
+		if err != nil {
 			return nil, err
 		}
+		dir.places[i] = &at
 	}
 	return dir, nil
 }
@@ -187,8 +218,8 @@ func (w *folderWalk) report(dir *walkedFolder, name string, e *entry) error {
 		return err
 	}
 
-	for i := range w.functions {
-		o, err := w.outcomeOf(&w.functions[i], &dir.places[i], &c)
+	for _, i := range w.concerned(dir, &c) {
+		o, err := w.outcomeOf(&w.functions[i], dir.places[i], &c)
 		isShown := o.State != "" && (w.q.Reader == nil || o.Cause != fs.CauseHidden)
 		if err == nil && isShown {
 			err = w.visit(&o)
@@ -200,10 +231,35 @@ func (w *folderWalk) report(dir *walkedFolder, name string, e *entry) error {
 	return nil
 }
 
+// concerned returns the indexes of the functions that may select a file of a folder, that have a
+// record or an event of the file, or of which the file may be a stray. They are sorted.
+func (w *folderWalk) concerned(dir *walkedFolder, c *candidate) []int {
+	list := slices.AppendSeq(slices.Clone(w.withStrays), maps.Keys(dir.places))
+	for i := range c.outcomes {
+		list = append(list, w.byLedger[c.outcomes[i].ledger]...)
+	}
+	for i := range c.events {
+		if f, ok := w.byName[c.events[i].Trigger]; ok {
+			list = append(list, f)
+		}
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
 // AsideOf returns the other folders into which the triggers that watch a folder have lately moved
 // rejected files, sorted.
 func AsideOf(r kv.Reader, folder string) (list []string, err error) {
-	functions, err := auditedFunctions(r, hasArrivals)
+	hasMoved := map[string]bool{}
+	err = eachStats(r, func(s *stats) {
+		if s.aside[0] != 0 {
+			hasMoved[s.name] = true
+		}
+	})
+	if err != nil || len(hasMoved) == 0 {
+		return nil, err
+	}
+	functions, err := auditedFunctions(r, func(tr *fs.Trigger) bool { return hasMoved[tr.Name] && hasArrivals(tr) })
 	if err != nil {
 		return nil, err
 	}

@@ -48,8 +48,8 @@ func Follow(r kv.Reader, queue *QueueIndex, stages *StageIndex, release func(), 
 
 	f := &follower{
 		q: q, r: r, stages: stages,
-		all:      newFolderCache(folderWalk{judge: judge{r, queue}, q: &FolderQuery{}, functions: functions}),
-		readable: newFolderCache(folderWalk{judge: judge{r: r}, q: &FolderQuery{Reader: q.Reader}}),
+		all:      newFolderCache(newFolderWalk(judge{r, queue}, &FolderQuery{}, functions)),
+		readable: newFolderCache(newFolderWalk(judge{r: r}, &FolderQuery{Reader: q.Reader}, nil)),
 		seen:     make(map[fs.InvocationID]bool), missed: pathsByFunction{}, named: pathsByFunction{},
 		records: make(map[fs.InvocationID]*results),
 	}

@@ -12,20 +12,25 @@ import (
 
 // Triggers returns all triggers with their counters, ordered by name.
 func Triggers(r kv.Reader) ([]fs.Trigger, error) {
-	var list []fs.Trigger
-	err := scan(r, []byte{tagTrigger}, tagEnd(tagTrigger), false, func(k, v []byte) (bool, error) {
-		if len(list) == cap(list) {
-			list = slices.Grow(list, len(list)) // append grows a long list by only a quarter
-		}
-		list = append(list, fs.Trigger{})
-		return true, parse(k, v, list[len(list)-1].Decode)
-	})
+	list, err := registrations(r)
 	for i := range list {
 		if err == nil {
 			_, err = load(r, keyString(nil, tagStats, list[i].Name), list[i].Stats.Decode)
 		}
 	}
 	return list, wrapErr("triggers", "", err)
+}
+
+// registrations is Triggers without their Stats.
+func registrations(r kv.Reader) (list []fs.Trigger, err error) {
+	err = scan(r, []byte{tagTrigger}, tagEnd(tagTrigger), false, func(k, v []byte) (bool, error) {
+		if len(list) == cap(list) {
+			list = slices.Grow(list, len(list)) // append grows a long list by only a quarter
+		}
+		list = append(list, fs.Trigger{})
+		return true, parse(k, v, list[len(list)-1].Decode)
+	})
+	return list, err
 }
 
 // TriggerVersions returns a trigger's stored versions, most recently deployed first.

@@ -266,7 +266,12 @@ func (w *subscriber) isStillStray(r kv.Reader, s *fs.Stray) (bool, error) {
 
 // scanNotesFrom scans the notes whose names begin with prefix, which ends in a slash.
 func scanNotesFrom(r kv.Reader, prefix string, fn func(k, v []byte) (bool, error)) error {
+	return scan(r, NoteKey(prefix), notesEnd(prefix), false, fn)
+}
+
+// notesEnd returns the first key after the notes with a prefix.
+func notesEnd(prefix string) []byte {
 	end := NoteKey(prefix)
 	end[len(end)-1]++
-	return scan(r, NoteKey(prefix), end, false, fn)
+	return end
 }
