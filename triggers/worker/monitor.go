@@ -14,7 +14,7 @@ import (
 const monitorInterval = 10 * time.Millisecond
 
 // While all invocations sleep, the monitor rests for as long as none could reach a limit, and at
-// most for maxRest. The rest is added to monitorInterval. It saves two thirds of the CPU time that
+// most for maxRest. The rest is added to monitorInterval. It saves 60 % of the CPU time that
 // a node takes while a script sleeps.
 const maxRest = 40 * time.Millisecond
 

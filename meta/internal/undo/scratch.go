@@ -20,7 +20,7 @@ type Disk interface {
 const scratchMemory = 4 << 20
 
 // lookupMemory bounds the bytes of the lookups that a scratch remembers. The undo of a deletion
-// makes twelve lookups of seven keys, two of which are the same for all files. Together with
+// makes thirteen lookups of seven keys, two of which are the same for all files. Together with
 // hasChanges, this saves a fifth of the CPU time of a large dry run.
 const lookupMemory = 64 << 10
 
