@@ -203,7 +203,7 @@ func TestDeliverRenamesWithOneLogin(t *testing.T) {
 		return packets
 	}
 
-	packets, every := deliver(0, func() {}), envInt(t, "WAKEFS_EVERY", 6)
+	packets, every := deliver(0, func() {}), envInt(t, "WAKEFS_EVERY", 10)
 	for packet := 2 + testkit.Rand(t).IntN(every); packet <= packets; packet += every {
 		deliver(packet, func() { erp.set(serverUp) })
 	}

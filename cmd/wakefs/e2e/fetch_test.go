@@ -311,6 +311,9 @@ func TestDeliverCases(t *testing.T) {
 	if logins := accepted() - before; logins != deliverLogins {
 		t.Errorf("one file took %d logins, want %d", logins, deliverLogins)
 	}
+	if log := n.ok("function", "logs", "deliver"); strings.Contains(log, "wakefs: sh ") {
+		t.Errorf("the log has a remark for the sample's author:\n%s", log)
+	}
 
 	// The folder looks empty from the end of the upload on.
 	erp.arm(3, 1, func() { erp.shell("mv files/import files/away") })

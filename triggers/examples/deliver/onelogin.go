@@ -13,7 +13,7 @@ const renameAll = `from=$1 to=$2 witness=$3 mark=$4
 { cat; echo; } >/tmp/files
 echo "$witness" | cat /tmp/files - >/tmp/all
 rclone rcd --rc-no-auth &
-trap "kill -9 $!; wait $! 2>/dev/null" EXIT
+trap "rm -f /tmp/files /tmp/all /tmp/reply; kill -9 $!; wait $! 2>/dev/null" EXIT
 until rclone rc rc/noop >/dev/null 2>&1; do kill -0 $! || exit; done
 
 request() { rclone rc --stats 1s "$@" >/tmp/reply || exit; }
