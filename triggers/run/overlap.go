@@ -21,7 +21,7 @@ import (
 //  2. A function that only knows which whole deliveries it has seen passes that. So each file with
 //     old bytes gets one more line, and the second run is repeated. It must leave the same table as
 //     a direct run, which has the longer files too, but not the changes of the first. The same goes
-//     for a folder that lacks one of its old files, since a function may only know the set of names.
+//     for a folder that lacks an old file, since a function may only know the set of names.
 //  3. A function whose position is new or lost passes both. So a direct run on the bytes that the
 //     earlier call has had must leave the table as it was. If those bytes are not known, the same
 //     version of the function must have made that call.

@@ -197,7 +197,8 @@ func TestDeliverRenamesWithOneLogin(t *testing.T) {
 
 		d.once()
 		erp.interleave(nil)
-		if taken = append(taken, takeAll(t, erp.path("import"))...); !slices.Equal(taken, []string{name + "=text"}) {
+		taken = append(taken, takeAll(t, erp.path("import"))...)
+		if !slices.Equal(taken, []string{name + "=text"}) {
 			t.Fatalf("packet %d: the importer has got %q", packet, taken)
 		}
 		return packets

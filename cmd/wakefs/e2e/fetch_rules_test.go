@@ -135,7 +135,7 @@ func TestUpgradeOfTransfers(t *testing.T) {
 	wantTaken(t, "before the upgrade", erp.path("import"), "a=first")
 
 	for name, sample := range map[string]string{"fetch": "fetch", "move": "fetch", "deliver": "deliver"} {
-		n.ok("function", "upgrade", name, sample, "--yes", "--allow-wider", "--allow") // as UPGRADING.md says
+		n.ok("function", "upgrade", name, sample, "--yes", "--allow-wider", "--allow")
 	}
 	erp.write("out/changed", "22")
 	erp.shell("touch -d 2020-01-01 files/out/touched")
