@@ -86,6 +86,7 @@ func (s *spawner) loop() {
 		select {
 		case r := <-s.requests:
 			closeOnExec()
+			restoreSlack()
 			proc, err := os.StartProcess("/proc/self/exe", []string{r.name}, r.attr)
 			r.reply <- spawnReply{proc, err}
 		case <-s.stop:

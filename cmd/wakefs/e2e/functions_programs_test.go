@@ -296,3 +296,12 @@ func TestProgramsAreKeptFromTheNodesData(t *testing.T) {
 		t.Errorf("exit %d: %s", code, stderr)
 	}
 }
+
+// The node widens its own timer slack, which a child process would inherit.
+func TestProgramKeepsTheUsualTimerSlack(t *testing.T) {
+	n := startNode(t)
+	n.script("mkdir -p mnt/in")
+	n.installScript("slack", `cat /proc/self/timerslack_ns >"$1/ns"`, "{out}")
+	n.eachThenWait("echo x >in/a")
+	n.prints("cmp /proc/self/timerslack_ns slack/ns", "")
+}

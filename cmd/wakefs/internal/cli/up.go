@@ -21,6 +21,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/mount/frontend"
 	"github.com/wakefs/wakefs/triggers/examples"
+	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 func newUp() *cobra.Command {
@@ -77,6 +78,7 @@ leaves no core dump, which would hold files and keys, unless GOTRACEBACK=crash i
 			}
 			out, log := setUpProcess(cmd.OutOrStdout(), os.Stderr, cfg.Verbose)
 			cfg.LimitProcess()
+			worker.WidenSlack()
 			if cfg.Token, err = from.token(cfg.Token, tokenFile, log); err != nil {
 				return err
 			}
