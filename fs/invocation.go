@@ -49,7 +49,8 @@ type Invocation struct {
 	AddedUp bool `json:"-"`
 	// Announced is zero unless a change has queued an arrival. Release 0.10.0 did not store it.
 	Announced Announced `json:"-"`
-	// Descent has the events whose calls have led to this one, oldest first. Release 0.10.0 did not
+	// Descent has the events whose calls have led to this one, oldest first. A function could not
+	// record them, since only the Tx that queues an event knows its cause. Release 0.10.0 did not
 	// store it.
 	Descent []Ancestor `json:"-"`
 }
